@@ -109,13 +109,6 @@ impl Plan {
         }
     }
 
-    /// Whether this unit is the last of the planned witness runs and overlaps to end.
-    #[cfg(feature = "servers")]
-    pub(crate) fn completes_witnesses(&self, id: &str, has_ended: &dyn Fn(&str) -> bool) -> bool {
-        let scheduled = || self.units.iter().filter(|unit| unit.schedule().is_some());
-        scheduled().any(|unit| unit.id == id) && scheduled().all(|unit| has_ended(&unit.id))
-    }
-
     #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn add_witnesses(&mut self, runs: &[WitnessRun]) {
         for run in runs {

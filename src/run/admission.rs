@@ -21,8 +21,13 @@ use crate::plan::external::cluster_file_of;
 use crate::plan::{LeaseKind, Unit, UnitKind};
 use crate::suite::program::ProgramSpec;
 
+/// Added to the priority of each unit that is not urgent.
+const ORDINARY_PRIORITY: usize = usize::MAX / 2;
+
 #[derive(Default)]
 pub(super) struct Admission {
+    /// The ids of the units that were added to a running stage.
+    urgent: Mutex<BTreeSet<String>>,
     /// The ids of the units that have not ended.
     pending: watch::Sender<BTreeSet<String>>,
     /// The priorities of the service units that wait only for a broker or a job slot. Locks serve
@@ -73,6 +78,16 @@ impl Admission {
         self.extra_brokers.fetch_max(worthwhile.min(jobs.saturating_sub(1)), Ordering::Relaxed);
     }
 
+    /// Lets these units overtake the waiting ones. A first fault-free run among them also starts
+    /// beside another, so the caller must expect no fixed port.
+    pub(super) fn mark_urgent(&self, units: &[Unit]) {
+        self.urgent().extend(units.iter().map(|unit| unit.id.clone()));
+    }
+
+    fn urgent(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        self.urgent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Lets the units start that wait for this one.
     pub(super) fn note_ended(&self, unit: &str) {
         self.pending.send_if_modified(|pending| pending.remove(unit));
@@ -100,6 +115,8 @@ impl Admission {
         priority: usize,
         out: &Path,
     ) -> AdmissionGuard<'_> {
+        let is_urgent = self.urgent().contains(&unit.id);
+        let priority = if is_urgent { priority } else { ORDINARY_PRIORITY + priority };
         let mut guard = AdmissionGuard {
             broker_copy: 0,
             admission: self,
@@ -115,6 +132,7 @@ impl Admission {
         guard.exclusive.extend(self.lock_unknown_redriver(unit).await);
         if let Some(command) = command_of(unit) {
             let may_have_fixed_port = unit.is_reference()
+                && !is_urgent
                 && unit.programs().any(|program| !program.is_compose_service())
                 && !self.without_fixed_port().contains(&command);
             if runs_alone || may_have_fixed_port {

@@ -7,6 +7,7 @@ mod head_start;
 mod parking;
 mod planned_unit;
 pub(crate) mod session;
+mod stages;
 mod unit_task;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,17 +16,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use futures_util::FutureExt as _;
-use futures_util::future::{join, join_all};
-use tokio::sync::{Notify, Semaphore, oneshot, watch};
+use futures_util::future::join_all;
+use tokio::sync::{Notify, Semaphore, watch};
 use tokio::task::JoinSet;
 
 use self::checkpoint::{Checkpoint, server_run};
 use self::cohorts::Cohorts;
 use self::head_start::HeadStarts;
+pub(crate) use self::stages::{StagePlanner, StageStatus};
 use super::ProgressSender;
 use super::admission::Admission;
-use super::references::{References, Status};
+use super::references::References;
 use super::script::pool::WorkerPool;
 use super::servers::kept::KeptServers;
 use super::servers::{BootSetup, Lease, ServerPool};
@@ -55,11 +56,6 @@ pub type UnitEndedHook = Box<dyn Fn(&str) -> NextAction + Send + Sync>;
 /// Called once when every unit has ended. Returns more units, which are derived from the recorded
 /// histories and run on the same servers.
 pub type NextStageHook = Box<dyn FnOnce() -> Result<Vec<Unit>, EnvError> + Send + Sync>;
-
-/// Called whenever every unit has ended, with the last decision of `after_unit`. Returns the next
-/// stage's units in the order of their start, or `None` to end the run.
-pub(crate) type StagePlanner<'a> =
-    Box<dyn FnMut(NextAction) -> Result<Option<Vec<Unit>>, EnvError> + Send + 'a>;
 
 /// The order in which the units of a later stage start.
 #[derive(Debug, Clone, Copy)]
@@ -245,7 +241,8 @@ pub async fn execute(
 
 fn one_more_stage(hook: NextStageHook) -> StagePlanner<'static> {
     let mut remaining = Some(hook);
-    Box::new(move |decision| {
+    Box::new(move |status| {
+        let StageStatus::Ended(decision) = status else { return Ok(None) };
         let hook = remaining.take().filter(|_| decision == NextAction::Continue);
         let units = hook.map(|plan_stage| plan_stage()).transpose()?;
         Ok(units.as_deref().map(longest_first))
@@ -274,13 +271,7 @@ pub(crate) async fn execute_with_checkpoints(
     let shared = Arc::new(SharedState::new(setup, servers.clone(), progress, stages.is_some())?);
 
     let mut units = longest_first(&plan.units);
-    announce(&shared, &units, 0);
-    head_start::offer(&shared, &shortcuts.forecast);
-    run_in_parallel(&shared, &units, 0, save).await;
-    let planned = match stages {
-        Some(plan_stage) => run_later_stages(&shared, &mut units, plan_stage, save).await,
-        None => Ok(()),
-    };
+    let planned = stages::run(&shared, &mut units, &shortcuts.forecast, stages, save).await;
 
     head_start::discard_unclaimed(&shared).await;
     shared.call_workers.shut_down().await;
@@ -297,32 +288,6 @@ pub(crate) async fn execute_with_checkpoints(
     planned?;
     let cancelled = shared.is_cancelled();
     Ok(ExecutedRun { servers: server_runs, workers, units: unit_runs, cancelled })
-}
-
-/// Adds the units of each stage to `units`, and runs them.
-async fn run_later_stages(
-    shared: &Arc<SharedState>,
-    units: &mut Vec<Unit>,
-    mut plan_stage: StagePlanner<'_>,
-    save: &impl Fn(Checkpoint),
-) -> Result<(), EnvError> {
-    while !shared.is_cancelled() {
-        let was_stopped = *shared.start_no_more.borrow();
-        let stage =
-            plan_stage(if was_stopped { NextAction::StartNoMore } else { NextAction::Continue })?;
-        // The plan may have been replaced even if no stage follows.
-        save(shared.snapshot());
-        let Some(added_units) = stage else { break };
-        shared.start_no_more.send_replace(false);
-        pooled_leases(&added_units)
-            .iter()
-            .for_each(|lease| shared.servers.add_for(lease, &added_units));
-        let first = units.len();
-        units.extend(added_units);
-        announce(shared, units, first);
-        run_in_parallel(shared, units, first, save).await;
-    }
-    Ok(())
 }
 
 /// A Compose unit always gets a private copy of its database, often of the project's own image.
@@ -398,46 +363,6 @@ pub(crate) fn expected_wait_ms(unit: &Unit) -> u64 {
     planned_ms.max(faults_ms + idle_times_ms.sum::<u64>())
         + starts * PROCESS_START_MS
         + u64::from(unit.workload.events) * EVENT_MS
-}
-
-/// Makes `units[first..]` known to each other, before any of them starts.
-fn announce(shared: &Arc<SharedState>, units: &[Unit], first: usize) {
-    let (finished, added) = units.split_at(first);
-    shared.admission.learn_ports(finished, &shared.setup.out);
-    shared.admission.add_pending(added, shared.setup.jobs);
-    for unit in added {
-        shared.references.set(unit, Status::Pending);
-    }
-    head_start::offer(shared, added);
-}
-
-/// Runs `units[first..]`, and returns when all of them have ended.
-async fn run_in_parallel(
-    shared: &Arc<SharedState>,
-    units: &[Unit],
-    first: usize,
-    save: &impl Fn(Checkpoint),
-) {
-    let mut tasks = JoinSet::new();
-    for (index, unit) in units.iter().enumerate().skip(first) {
-        let task = planned_unit::run(Arc::clone(shared), unit.clone(), index, units.len());
-        let (sender, is_queued) = oneshot::channel();
-        tasks.spawn(join(Box::pin(task), async move { sender.send(()) }).map(drop));
-        // Tasks start in any order, so each unit of a service queues before the next is spawned.
-        if unit.state_check().is_some() {
-            let _ = is_queued.await;
-        }
-    }
-    while let Some(ended) = tasks.join_next().await {
-        let also_ended = std::iter::from_fn(|| tasks.try_join_next());
-        for error in also_ended.chain([ended]).filter_map(Result::err) {
-            tracing::error!(%error, "a unit's task failed; its history is not sealed");
-        }
-        // A save waits for the disk twice, so the units that end a run early share one.
-        if !shared.is_ending() || tasks.is_empty() {
-            save(shared.snapshot());
-        }
-    }
 }
 
 /// Saves the logs of the servers, removes them, and returns their entries for the run record.

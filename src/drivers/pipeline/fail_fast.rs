@@ -1,12 +1,13 @@
 //! `--fail-fast`: judges cells as their units end, and starts no more units after the first
 //! failure. The final verdicts are still computed afterwards, from all the evidence.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::options::OnFailure;
 use super::output_dir::planned_histories;
+use super::witnesses::awaited_ids;
 use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::plan::{Cell, Plan};
 use crate::run::execute::{NextAction, UnitEndedHook};
@@ -25,6 +26,8 @@ struct State {
     plan: Plan,
     histories: HistoryFiles,
     ended_units: BTreeSet<String>,
+    /// By the id of a witness run or an overlap, the ids of the cells that it may decide.
+    waiting_cells: BTreeMap<String, Vec<String>>,
     failed_cell: Option<String>,
     /// The scenarios that a later stage separates into their parts.
     mixed_scenarios: BTreeSet<String>,
@@ -49,6 +52,7 @@ impl FirstFailure {
             plan: plan.clone(),
             histories,
             ended_units: BTreeSet::new(),
+            waiting_cells: BTreeMap::new(),
             failed_cell: None,
             mixed_scenarios: BTreeSet::new(),
             failed_mix: None,
@@ -94,11 +98,10 @@ impl FirstFailure {
     pub fn unit_ended(&self, unit: &str) -> NextAction {
         let mut state = self.state();
         state.ended_units.insert(unit.to_owned());
-        let has_witnesses =
-            state.plan.completes_witnesses(unit, &|id| state.ended_units.contains(id));
-        let overlaps = state.plan.units.iter().filter(|other| has_witnesses && other.is_overlap());
-        let ids = Vec::from_iter(overlaps.map(|other| other.id.clone()).chain([unit.to_owned()]));
-        state.look_for_failure(&self.run, |cell| deciding_units(cell).any(|id| ids.contains(&id)));
+        let waiting = state.waiting_cells.remove(unit).unwrap_or_default();
+        state.look_for_failure(&self.run, |cell| {
+            waiting.contains(&cell.id) || deciding_units(cell).any(|id| id == unit)
+        });
         if state.failed_cell.is_some() { NextAction::StartNoMore } else { NextAction::Continue }
     }
 }
@@ -109,13 +112,22 @@ impl State {
             return;
         }
         let source = HistorySource::Disk(&self.histories);
-        let failed = self.plan.cells.iter().find(|cell| {
-            is_selected(cell)
-                && !(self.failed_mix.is_some() && self.mixed_scenarios.contains(&cell.scenario))
-                && deciding_units(cell).all(|id| self.ended_units.contains(&id))
-                && verdict::cell_has_failed_from(&self.plan, cell, run, source)
-        });
-        self.failed_cell = failed.map(|cell| cell.id.clone());
+        for cell in &self.plan.cells {
+            let is_further_mix =
+                self.failed_mix.is_some() && self.mixed_scenarios.contains(&cell.scenario);
+            let has_ended = || deciding_units(cell).all(|id| self.ended_units.contains(&id));
+            if is_further_mix || !is_selected(cell) || !has_ended() {
+                continue;
+            }
+            // This comes first, so that a witness run cannot end unnoticed in between.
+            for id in awaited_ids(&self.plan, cell, source).unwrap_or_default() {
+                self.waiting_cells.entry(id).or_default().push(cell.id.clone());
+            }
+            if verdict::cell_has_failed_from(&self.plan, cell, run, source) {
+                self.failed_cell = Some(cell.id.clone());
+                return;
+            }
+        }
     }
 }
 

@@ -6,13 +6,14 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::output_dir::planned_histories;
+use super::witnesses::awaited_ids;
 use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::names::Outcome;
 use crate::plan::trial::{FAULT_FREE, Trial};
 use crate::plan::{Cell, Plan};
 use crate::reports::cell_progress::CellVerdict;
 use crate::run::execute::expected_wait_ms;
-use crate::verdict::{self, CellReport, RunRecord};
+use crate::verdict::{self, RunRecord};
 
 pub(super) struct LiveVerdicts {
     out: PathBuf,
@@ -30,11 +31,15 @@ struct State {
     /// The cells whose verdicts were shown, with the units that they had then.
     reported_cells: Vec<Cell>,
     passed_cells: Vec<Cell>,
+    /// By the id of a cell, the witness runs and overlaps that may decide it.
+    awaited: BTreeMap<String, Vec<String>>,
 }
 
 /// What the units that have ended show about a cell.
 enum CellStatus {
     Pending,
+    /// With the ids of witness runs and overlaps.
+    Awaits(Vec<String>),
     /// With the reason of its report.
     Decided(Outcome, String),
     /// Judging a large history takes memory and time from the units that still run.
@@ -93,8 +98,6 @@ impl LiveVerdicts {
         let mut guard = self.state();
         let state = &mut *guard;
         let Some(plan) = &state.plan else { return Vec::new() };
-        let has_ended = |id: &str| state.ended_units.contains_key(id);
-        let unit = unit.filter(|id| !plan.completes_witnesses(id, &has_ended));
         let cells: Vec<&Cell> = plan.cells.iter().filter(|cell| is_shown(cell)).collect();
         let mut verdicts = Vec::new();
         for cell in &cells {
@@ -103,6 +106,10 @@ impl LiveVerdicts {
             }
             let (outcome, reason) = match self.status(state, plan, cell, unit) {
                 CellStatus::Pending => continue,
+                CellStatus::Awaits(ids) => {
+                    state.awaited.insert(cell.id.clone(), ids);
+                    continue;
+                }
                 CellStatus::Decided(outcome, reason) => (Some(outcome), reason),
                 CellStatus::TooLarge => (None, String::new()),
             };
@@ -137,7 +144,8 @@ impl LiveVerdicts {
             cell.controls.iter().map(|control| control.unit.clone()).collect();
         let have_ended = |ids: &[String]| ids.iter().all(|id| state.ended_units.contains_key(id));
         let is_new = |id: &String| ended_unit.is_none_or(|unit| unit == id.as_str());
-        let is_main_unit = main_units.iter().any(is_new);
+        let awaited = state.awaited.get(&cell.id).into_iter().flatten();
+        let is_main_unit = main_units.iter().chain(awaited).any(is_new);
         let is_control = controls.iter().any(is_new);
         if !(is_main_unit || is_control) || !have_ended(&main_units) {
             return CellStatus::Pending;
@@ -153,16 +161,16 @@ impl LiveVerdicts {
             if subject.and_then(|unit| verdict::state::needs_runs_without(unit, source)).is_some() {
                 return CellStatus::Pending;
             }
-            let CellReport { outcome, reason, .. } =
-                verdict::judge_cell(plan, cell, &self.run, source);
-            let mut judged = plan.units.iter().filter(|unit| main_units.contains(&unit.id));
-            let lacks_witness = outcome == Outcome::Inconclusive
-                && judged.any(|unit| verdict::races::pending(unit, source).is_some());
-            return if lacks_witness {
-                CellStatus::Pending
-            } else {
-                CellStatus::Decided(outcome, reason)
-            };
+            let judge = || verdict::judge_cell(plan, cell, &self.run, source);
+            let mut report = judge();
+            if report.outcome == Outcome::Inconclusive {
+                if let Some(ids) = awaited_ids(plan, cell, source) {
+                    return CellStatus::Awaits(ids);
+                }
+                // The last witness run may have ended in the meantime.
+                report = judge();
+            }
+            return CellStatus::Decided(report.outcome, report.reason);
         }
         if is_main_unit && !is_large && verdict::cell_has_failed_from(plan, cell, &self.run, source)
         {

@@ -22,7 +22,7 @@ pub(crate) mod stages;
 pub(crate) mod witnesses;
 mod worker_builds;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
@@ -35,7 +35,7 @@ use self::live_verdicts::LiveVerdicts;
 use self::options::{OnFailure, RunOptions};
 use self::reaper::Reaper;
 use self::record::RecordWriter;
-use self::stages::{PlanExtender, Staging};
+use self::stages::{PlanExtender, StageProgress, Staging};
 use super::planning::{RunnablePlan, secrets};
 use super::{Error, stderr};
 use crate::checks::format_count;
@@ -54,7 +54,7 @@ use crate::reports::service::facts::ServiceFacts;
 use crate::run::ProgressSender;
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::{
-    RunSetup, Shortcuts, StagePlanner, StartOrder, execute_with_checkpoints,
+    RunSetup, Shortcuts, StagePlanner, StageStatus, StartOrder, execute_with_checkpoints,
 };
 use crate::run::servers::BootSetup;
 use crate::run::subjects::service::compose;
@@ -227,11 +227,15 @@ impl<'a> Pipeline<'a> {
         let out = record_writer.out;
         let mut known_cells = self.runnable.plan.cells.clone();
         let mut shows_verdicts = self.staging == Staging::ReferencesFirst;
-        Some(Box::new(move |_| {
-            if !first_failure.allows_stage() {
-                return Ok(None);
-            }
-            let stage = extend_plan(out, &record_writer.initial, verdicts.passed_cells())?;
+        Some(Box::new(move |status| {
+            let unfinished = match status {
+                StageStatus::Running(unfinished) if guide.is_some() => unfinished,
+                StageStatus::Ended(_) if first_failure.allows_stage() => BTreeSet::new(),
+                StageStatus::Running(_) | StageStatus::Ended(_) => return Ok(None),
+            };
+            let is_running = !unfinished.is_empty();
+            let known = StageProgress { passed_cells: verdicts.passed_cells(), unfinished };
+            let stage = extend_plan(out, &record_writer.initial, known)?;
             let Some(stage) = stage else { return Ok(None) };
             if let Some(sha256) = stage.plan_sha256 {
                 record_writer.set_plan_sha256(sha256);
@@ -247,7 +251,9 @@ impl<'a> Pipeline<'a> {
                 // A stage without new cells only records traffic, and has no verdicts to show.
                 let ids = plan.cells.iter().map(|cell| &cell.id);
                 shows_verdicts |= ids.ne(known_cells.iter().map(|cell| &cell.id));
-                if shows_verdicts
+                if shows_verdicts && is_running && plan.cells == known_cells {
+                    verdicts.follow(plan.clone());
+                } else if shows_verdicts
                     && (plan.cells != known_cells || units.iter().any(Unit::is_witness))
                 {
                     progress::follow(&plan, &verdicts, &notices);
@@ -257,7 +263,7 @@ impl<'a> Pipeline<'a> {
                     first_failure.follow(plan, out);
                 }
             }
-            Ok(first_failure.allows_stage().then_some(units))
+            Ok((is_running || first_failure.allows_stage()).then_some(units))
         }))
     }
 

@@ -28,9 +28,19 @@ pub struct SecondStage {
 }
 
 /// Replaces `plan.json` in the output directory with the extended plan. `None` ends the run.
-/// It gets the cells that are known to have passed.
-pub(crate) type PlanExtender =
-    Box<dyn FnMut(&Path, &RunRecord, Vec<Cell>) -> Result<Option<Stage>, EnvError> + Send + Sync>;
+pub(crate) type PlanExtender = Box<
+    dyn FnMut(&Path, &RunRecord, StageProgress) -> Result<Option<Stage>, EnvError> + Send + Sync,
+>;
+
+/// What the run knows besides its histories.
+#[derive(Clone, Default)]
+pub(crate) struct StageProgress {
+    /// The progress display has judged these, so planning need not. It may lag behind.
+    pub(super) passed_cells: Vec<Cell>,
+    /// The ids of the units of the latest stage that have not ended. Only a driver with a `Guide`
+    /// plans while there are any. Its new units then join that stage, and `None` adds nothing.
+    pub(super) unfinished: BTreeSet<String>,
+}
 
 /// A stage that is planned and has not run.
 pub(crate) struct Stage {
@@ -42,7 +52,7 @@ pub(crate) struct Stage {
 impl SecondStage {
     pub(crate) fn into_extender(self) -> PlanExtender {
         let mut remaining = Some(self);
-        Box::new(move |_: &Path, _: &RunRecord, _: Vec<Cell>| {
+        Box::new(move |_: &Path, _: &RunRecord, _: StageProgress| {
             let Some(Self { next, plan_sha256 }) = remaining.take() else { return Ok(None) };
             let units = next()?;
             Ok(Some(Stage { units, plan_sha256: plan_sha256.get().cloned() }))
@@ -68,23 +78,22 @@ impl Staging {
     }
 }
 
-/// The stages of a run that have ended.
+/// The stages of a run that have ended, and any that is running.
 pub(crate) struct FinishedStages {
-    /// The plan so far, with the units that have ended.
+    /// The plan so far, with the units of those stages.
     pub(crate) plan: Plan,
     /// The number of stages, including those that added no unit.
     pub(crate) count: usize,
     histories: HistoryFiles,
     /// The run record from before the first unit.
     run: RunRecord,
-    /// The progress display has judged these, so planning need not. It may lag behind.
-    passed_cells: Vec<Cell>,
+    progress: StageProgress,
 }
 
 impl FinishedStages {
     fn new(plan: Plan, count: usize, out: &Path, run: &RunRecord) -> Self {
         let histories = output_dir::planned_histories(out, &plan);
-        Self { plan, count, histories, run: run.clone(), passed_cells: Vec::new() }
+        Self { plan, count, histories, run: run.clone(), progress: StageProgress::default() }
     }
 
     pub(super) fn source(&self) -> HistorySource<'_> {
@@ -110,9 +119,23 @@ impl FinishedStages {
         self.unit(id).is_some()
     }
 
+    pub(crate) fn is_running(&self) -> bool {
+        !self.progress.unfinished.is_empty()
+    }
+
+    pub(crate) fn is_unfinished(&self, unit_id: &str) -> bool {
+        self.progress.unfinished.contains(unit_id)
+    }
+
+    /// Whether its subject and its fault-free runs have ended.
+    pub(crate) fn can_judge(&self, cell: &Cell) -> bool {
+        let mut ids = cell.subject_ids().cloned().chain(cell.baseline_ids());
+        !ids.any(|id| self.is_unfinished(&id))
+    }
+
     /// The cells that are not known to have passed.
     fn open_cells(&self) -> impl Iterator<Item = &Cell> {
-        self.plan.cells.iter().filter(|cell| !self.passed_cells.contains(cell))
+        self.plan.cells.iter().filter(|cell| !self.progress.passed_cells.contains(cell))
     }
 
     /// The ids of the cells that have failed.
@@ -147,7 +170,7 @@ impl FinishedStages {
             count: self.count,
             histories: self.histories.clone(),
             run: self.run.clone(),
-            passed_cells: self.passed_cells.clone(),
+            progress: self.progress.clone(),
         }
     }
 
@@ -230,11 +253,11 @@ impl Pipeline<'_> {
         let mut started: BTreeSet<String> = first_units.map(|unit| unit.id).collect();
         let mut count = 0;
         let extend_plan: PlanExtender =
-            Box::new(move |out: &Path, run: &RunRecord, passed_cells| {
-                count += 1;
+            Box::new(move |out: &Path, run: &RunRecord, progress: StageProgress| {
+                count += usize::from(progress.unfinished.is_empty());
                 plan.units.retain(|unit| started.contains(&unit.id));
                 let finished = FinishedStages {
-                    passed_cells,
+                    progress,
                     ..FinishedStages::new(plan.clone(), count, out, run)
                 };
                 let next = plan_next(&finished).map_err(|e| EnvError::new(error_context, e))?;

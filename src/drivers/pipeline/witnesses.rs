@@ -1,10 +1,13 @@
 //! Adds to a plan the witness runs that its finished units need for their verdicts.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Pipeline;
 use super::stages::{FinishedStages, Staging};
-use crate::plan::{Plan, Unit, UnitKind};
+use crate::checks::state::races::WitnessRun;
+use crate::evidence::source::HistorySource;
+use crate::plan::attempts::last_attempt_id;
+use crate::plan::{Cell, Plan, Unit, UnitKind};
 use crate::suite::manifest::MissingCapability;
 use crate::verdict::races::{self, Pending};
 
@@ -12,7 +15,10 @@ use crate::verdict::races::{self, Pending};
 pub(crate) struct WitnessPlanner {
     /// The units that need nothing more.
     settled: BTreeSet<String>,
-    /// The number of finished overlaps when those were judged.
+    /// By the id of an undecided unit, the units that it waits for. While their stage runs, it is
+    /// judged again only after one of them has ended.
+    awaited: BTreeMap<String, Vec<String>>,
+    /// The number of planned overlaps when the units were judged.
     overlap_count: usize,
     /// The overlaps that are not selected, and their fault-free runs.
     deferred: Vec<Unit>,
@@ -45,9 +51,9 @@ impl WitnessPlanner {
             self.overlap_count = overlap_count;
             self.settled.clear();
         }
-        for cell in &mut plan.cells {
+        for cell in plan.cells.iter_mut().filter(|cell| finished.can_judge(cell)) {
             for id in Vec::from_iter(cell.subject_ids().cloned().chain(cell.burst_id())) {
-                let Some(unit) = finished.unit(&id).filter(|_| !self.settled.contains(&id)) else {
+                let Some(unit) = finished.unit(&id).filter(|_| self.is_due(&id, finished)) else {
                     continue;
                 };
                 let has_failed =
@@ -55,6 +61,9 @@ impl WitnessPlanner {
                 match races::pending(unit, finished.source()) {
                     Some(Pending::Witnesses(needed)) => {
                         lacks_overlaps |= needed.is_empty();
+                        let mut awaited = ids_awaited_by(unit, &needed, finished.source());
+                        awaited.retain(|other| !has_ended(other, finished));
+                        self.awaited.insert(id, awaited);
                         runs.extend(needed);
                         continue;
                     }
@@ -73,13 +82,49 @@ impl WitnessPlanner {
                 self.settled.insert(id);
             }
         }
-        if lacks_overlaps && !self.deferred.is_empty() {
+        // Until the stage has ended, the selected overlaps may be all that is lacking.
+        if lacks_overlaps && !finished.is_running() && !self.deferred.is_empty() {
             plan.units.extend(self.deferred.drain(..).filter(|unit| !finished.has_unit(&unit.id)));
             plan.add_first_witnesses();
         }
         plan.add_witnesses(&runs);
         (plan.units.len() > finished.plan.units.len() || has_skipped).then_some(plan)
     }
+
+    fn is_due(&self, id: &str, finished: &FinishedStages) -> bool {
+        let awaited = self.awaited.get(id).filter(|_| finished.is_running());
+        !self.settled.contains(id)
+            && awaited.is_none_or(|ids| ids.iter().any(|other| has_ended(other, finished)))
+    }
+}
+
+fn has_ended(unit_id: &str, finished: &FinishedStages) -> bool {
+    finished.has_unit(unit_id) && !finished.is_unfinished(unit_id)
+}
+
+fn ids_awaited_by(unit: &Unit, needed: &[WitnessRun], source: HistorySource<'_>) -> Vec<String> {
+    let planned_ids = source.unit_ids();
+    let overlaps = unit.required_overlaps().iter().map(|id| last_attempt_id(id, &planned_ids));
+    overlaps.chain(needed.iter().map(WitnessRun::id)).collect()
+}
+
+/// The witness runs and overlaps whose end can decide the cell. `None` if it waits for nothing, and
+/// empty if it only waits to be skipped.
+pub(super) fn awaited_ids(
+    plan: &Plan,
+    cell: &Cell,
+    source: HistorySource<'_>,
+) -> Option<Vec<String>> {
+    let judged_ids = Vec::from_iter(cell.subject_ids().cloned().chain(cell.burst_id()));
+    let mut awaited: Option<Vec<String>> = None;
+    for unit in plan.units.iter().filter(|unit| judged_ids.contains(&unit.id)) {
+        let Some(pending) = races::pending(unit, source) else { continue };
+        let ids = awaited.get_or_insert_default();
+        if let Pending::Witnesses(needed) = pending {
+            ids.extend(ids_awaited_by(unit, &needed, source));
+        }
+    }
+    awaited
 }
 
 impl Pipeline<'_> {

@@ -15,7 +15,7 @@ use super::{ServiceTest, follow_ups};
 use crate::checks::FindingResult;
 use crate::checks::state::StateSpec;
 use crate::drivers::pipeline::guide::Guide;
-use crate::drivers::pipeline::options::ProgressOutput;
+use crate::drivers::pipeline::options::{OnFailure, ProgressOutput};
 use crate::drivers::pipeline::stages::FinishedStages;
 use crate::drivers::pipeline::witnesses::WitnessPlanner;
 use crate::drivers::stderr;
@@ -175,8 +175,12 @@ impl Exploration {
         Ok(Some(plan))
     }
 
-    /// The plan with the next stage of the version under test, or `None` after its last.
+    /// The plan with the next stage of the version under test, or `None` after its last. While a
+    /// stage runs, the plan with the units that are already due, if any.
     pub(super) fn plan_next(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
+        if finished.is_running() {
+            return Ok(self.plan_witnesses(finished));
+        }
         let service = &mut self.test.service;
         let has_new_names = match self.stage {
             Stage::FaultFree => self.discovery.after_fault_free_runs(finished, service)?,
@@ -200,6 +204,11 @@ impl Exploration {
         };
         self.stage = next;
         Ok(plan)
+    }
+
+    /// For a running stage. Before the matrix, its end may still change the names.
+    pub(super) fn plan_witnesses(&mut self, finished: &FinishedStages) -> Option<Plan> {
+        if self.has_scenarios() { self.witnesses.plan_next(finished) } else { None }
     }
 
     /// The plan with the units that the latest stage still needs for its verdicts, if any.
@@ -314,7 +323,10 @@ impl Exploration {
         }
         let mut plan = self.discovery.with_free_ids(plan, finished);
         self.defer_overlaps(&mut plan);
-        plan.add_first_witnesses();
+        // Under `--fail-fast` they would start last, so each is added once a verdict needs it.
+        if self.test.workspace.options.on_failure == OnFailure::GoOn {
+            plan.add_first_witnesses();
+        }
         Ok(Some(plan))
     }
 

@@ -177,3 +177,17 @@ fn other_units_can_wait_for_the_fault_free_ones() {
     assert_eq!(Staging::ReferencesFirst.next_units(&units), references);
     assert_eq!(Staging::ReferencesFirst.next_units(&others), others);
 }
+
+#[test]
+fn a_running_stage_judges_a_cell_without_waiting_for_its_control() {
+    let (_runs, _, mut finished) = saved_try("try-pass");
+    let cell = finished.plan.cells[0].clone();
+    assert!(!finished.is_running());
+    for (id, expected) in
+        [(&cell.subject, false), (&cell.baseline, false), (&cell.controls[0].unit, true)]
+    {
+        finished.progress.unfinished = BTreeSet::from([id.clone()]);
+        assert_eq!(finished.can_judge(&cell), expected, "{id}");
+        assert!(finished.with_cells(|_| false).is_running());
+    }
+}

@@ -44,8 +44,12 @@ impl Exploration {
         if let Step::NewVersion = self.step {
             return match self.plan_next(&finished.with_cells(is_new))? {
                 Some(plan) => Ok(Some(with_old_cells(plan, finished))),
+                None if finished.is_running() => Ok(None),
                 None => self.plan_problems_on_old(&old, finished),
             };
+        }
+        if finished.is_running() {
+            return Ok(self.plan_witnesses(finished));
         }
         if let Some(plan) = self.complete_stage(finished) {
             return Ok(Some(plan));
