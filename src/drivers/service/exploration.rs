@@ -45,6 +45,8 @@ pub(super) struct Exploration {
     /// The cells that were already considered for a second attempt.
     reviewed_cells: Vec<Cell>,
     witnesses: WitnessPlanner,
+    /// The ids of the scenarios of the matrix that may get a crash if the service survives them.
+    stoppable_scenarios: Vec<String>,
     /// Used under `--against`.
     pub step: Step,
     poison_unit: Option<Unit>,
@@ -136,6 +138,7 @@ impl Exploration {
             stage: Stage::FaultFree,
             reviewed_cells: Vec::new(),
             witnesses: WitnessPlanner::default(),
+            stoppable_scenarios: Vec::new(),
             step: Step::default(),
             poison_unit,
             redrive_unit,
@@ -179,8 +182,9 @@ impl Exploration {
     /// stage runs, the plan with the units that are already due, if any.
     pub(super) fn plan_next(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
         if finished.is_running() {
-            return Ok(self.plan_witnesses(finished));
+            return Ok(self.plan_crashes(finished)?.or_else(|| self.plan_witnesses(finished)));
         }
+        self.stoppable_scenarios.clear();
         let service = &mut self.test.service;
         let has_new_names = match self.stage {
             Stage::FaultFree => self.discovery.after_fault_free_runs(finished, service)?,
@@ -204,6 +208,24 @@ impl Exploration {
         };
         self.stage = next;
         Ok(plan)
+    }
+
+    /// Adds the crashes in the traffic that the service has survived to the running matrix, which
+    /// saves a stage.
+    fn plan_crashes(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
+        let has_result =
+            |id: &String| cell_of(&finished.plan, id).is_none_or(|cell| finished.can_judge(cell));
+        if self.stoppable_scenarios.is_empty() || !self.stoppable_scenarios.iter().all(has_result) {
+            return Ok(None);
+        }
+        self.stoppable_scenarios.clear();
+        let Some(behaviour) = &mut self.behaviour else { return Ok(None) };
+        let entries = self.test.entries(behaviour);
+        follow_ups::observe_survivals(behaviour, &entries, finished);
+        if count_selected(&self.test.entries(behaviour)) == count_selected(&entries) {
+            return Ok(None);
+        }
+        self.plan_again(finished)
     }
 
     /// For a running stage. Before the matrix, its end may still change the names.
@@ -311,10 +333,10 @@ impl Exploration {
         resolve_selectors(test, behaviour, |selector| !is_of_recovery(selector));
         let observed = test.scenarios(behaviour).candidates();
         test.selection.divide(observed);
-        // This comes first, because each plan saves its suite.
-        let early_crashes = early_crashes(test, behaviour)?;
-        let mut plan = plan_selected(test, &test.entries(behaviour))?;
-        plan.units.extend(early_crashes);
+        let entries = test.entries(behaviour);
+        let plan = plan_selected(test, &entries)?;
+        let stoppable = follow_ups::stoppable_traffic(&entries).into_iter();
+        self.stoppable_scenarios = stoppable.map(|one| one.scenario.id.clone()).collect();
         let has_discovered_names = self.discovery.has_changed_names();
         if test.workspace.options.progress != ProgressOutput::Nothing
             && let Some(advice) = LongRun::of(&plan, &test.service, behaviour, has_discovered_names)
@@ -345,9 +367,6 @@ impl Exploration {
         let entries = self.test.entries(behaviour);
         follow_ups::observe(behaviour, &entries, finished);
         resolve_selectors(&mut self.test, behaviour, is_of_recovery);
-        let count_selected = |entries: &[Entry]| {
-            entries.iter().filter(|entry| entry.choice == Choice::Selected).count()
-        };
         if count_selected(&self.test.entries(behaviour)) == count_selected(&entries) {
             return Ok(Some(finished.plan.clone()));
         }
@@ -355,27 +374,8 @@ impl Exploration {
     }
 }
 
-/// The units of the crashes that follow if the service survives their traffic. They run with the
-/// matrix, which saves a stage, but get their cells only then, whatever their own results are.
-fn early_crashes(test: &ServiceTest, behaviour: &mut Behaviour) -> Result<Vec<Unit>, String> {
-    let entries = test.entries(behaviour);
-    let stoppable = follow_ups::stoppable_traffic(&entries);
-    let service = &test.service;
-    // A further stage costs little if the units take turns anyway.
-    let takes_turns =
-        service.consumer.has_fixed_names() || !behaviour.allows_two_instances(service);
-    if stoppable.is_empty() || takes_turns {
-        return Ok(Vec::new());
-    }
-    behaviour.survived.extend(stoppable.iter().map(|candidate| candidate.name.clone()));
-    let with_crashes = test.entries(behaviour);
-    behaviour.survived.clear();
-    let plan = plan_selected(test, &with_crashes)?;
-    let waiting = entries
-        .iter()
-        .filter(|entry| entry.candidate.is_premature && entry.choice != Choice::Selected);
-    let cells = waiting.filter_map(|entry| cell_of(&plan, &entry.candidate.scenario.id));
-    Ok(cells.filter_map(|cell| unit_of(&plan, &cell.subject)).cloned().collect())
+fn count_selected(entries: &[Entry]) -> usize {
+    entries.iter().filter(|entry| entry.choice == Choice::Selected).count()
 }
 
 /// Whether the burst ended like both serial runs. If not, the fault-free cell reports the reason.

@@ -64,6 +64,7 @@ pub(super) fn observe_survivals(
 ) {
     for candidate in stoppable_traffic(entries) {
         if let Some(cell) = cell_of(&finished.plan, &candidate.scenario.id)
+            && !behaviour.survived.contains(&candidate.name)
             && has_gone_on(candidate, cell, finished)
             && finished.with_cells(|other| other.id == cell.id).failed_cells().is_empty()
         {
