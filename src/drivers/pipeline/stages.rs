@@ -10,6 +10,7 @@ use crate::checks::state::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::source::{HistoryFiles, HistorySource};
+use crate::names::Outcome;
 use crate::plan::attempts::{is_second_attempt, second_attempt_id};
 use crate::plan::{Cell, Plan, Unit};
 use crate::run::execute::NextStageHook;
@@ -136,6 +137,11 @@ impl FinishedStages {
     /// The cells that are not known to have passed.
     fn open_cells(&self) -> impl Iterator<Item = &Cell> {
         self.plan.cells.iter().filter(|cell| !self.progress.passed_cells.contains(cell))
+    }
+
+    pub(crate) fn has_passed(&self, cell: &Cell) -> bool {
+        let report = || verdict::judge_cell(&self.plan, cell, &self.run, self.source());
+        self.progress.passed_cells.contains(cell) || report().outcome == Outcome::Pass
     }
 
     /// The ids of the cells that have failed.

@@ -16,6 +16,7 @@ pub(in crate::drivers) use self::replanning::{Repeat, mark_first_runs};
 use self::rules::Rules;
 use self::usage::Usage;
 use super::description::Service;
+use crate::checks::state::error_topics::purpose_of;
 use crate::drivers::pipeline::options::ProgressOutput;
 use crate::drivers::pipeline::stages::FinishedStages;
 use crate::drivers::stderr;
@@ -118,11 +119,15 @@ impl Discovery {
     pub(super) fn expects_error_topics(&self) -> bool {
         let names = &self.rules.names;
         let usage = &self.ordinary_usage;
+        let is_given_input = |topic: &str| {
+            self.rules.given.declaration_of(topic).is_some() && purpose_of(topic).is_none()
+        };
         let mut topics = usage.read.iter().map(|read| read.topic.as_str());
         topics.any(|topic| {
             topic.starts_with(names.source())
                 && !names.explains_write(topic)
                 && !usage.writes(topic)
+                && !is_given_input(topic)
         })
     }
 

@@ -113,11 +113,38 @@ impl Discovery {
     }
 
     fn must_repeat(&self, cell: &Cell, finished: &FinishedStages, repeat: Repeat) -> bool {
+        self.has_outdated_unit(cell, finished, repeat)
+            && (self.has_outdated_unit(cell, finished, Repeat::Disturbed)
+                || !self.has_judged_dlq(cell, finished))
+    }
+
+    /// A unit finds a DLQ in its own traffic, and no scenario is derived from the requests for a
+    /// bad message. Such a cell would only pass again.
+    fn has_judged_dlq(&self, cell: &Cell, finished: &FinishedStages) -> bool {
+        let names = &self.rules.names;
+        let run_of = |id: &str| finished.unit(id).zip(self.usage_by_unit.get(id));
+        let lacked_only_dlq = run_of(&cell.subject).is_some_and(|(unit, usage)| {
+            unit.has_bad_message() && shows_only_new_dlq(usage, &Names::of_unit(unit), names)
+        });
+        let has_current_baseline = run_of(&cell.baseline)
+            .is_some_and(|(unit, usage)| !is_outdated(unit, usage, names, Repeat::Concerned));
+        lacked_only_dlq && has_current_baseline && finished.has_passed(cell)
+    }
+
+    fn has_outdated_unit(&self, cell: &Cell, finished: &FinishedStages, repeat: Repeat) -> bool {
         [&cell.subject, &cell.baseline].into_iter().any(|id| {
             let ran = finished.unit(id).zip(self.usage_by_unit.get(id));
             ran.is_some_and(|(unit, usage)| is_outdated(unit, usage, &self.rules.names, repeat))
         })
     }
+}
+
+/// Whether events went to the DLQ, and no other topic that was learned since `earlier` was written.
+pub(super) fn shows_only_new_dlq(usage: &Usage, earlier: &Names, names: &Names) -> bool {
+    let mut learned = Vec::from_iter(&usage.written);
+    learned.retain(|one| earlier.declaration_of(&one.topic) != names.declaration_of(&one.topic));
+    !learned.is_empty()
+        && learned.iter().all(|one| one.has_events && names.dlq.as_ref() == Some(&one.topic))
 }
 
 fn is_outdated(unit: &Unit, usage: &Usage, names: &Names, repeat: Repeat) -> bool {

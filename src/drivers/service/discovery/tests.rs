@@ -227,3 +227,15 @@ fn the_outputs_of_every_service_are_compared_but_not_their_dlqs() {
         Names { outputs: words("labels invoices"), ..Names::default() }
     );
 }
+
+#[test]
+fn a_bad_message_runs_again_unless_it_went_straight_to_the_new_dlq() {
+    let earlier = Names::default();
+    let [dlq, retry_topic] = ["dead", "later"].map(|topic| Some(topic.to_owned()));
+    let current = Names { dlq, retry_topic, ..Names::default() };
+    for (written, expected) in [("dead", true), ("", false), ("later dead", false)] {
+        let is_kept =
+            super::replanning::shows_only_new_dlq(&usage("", written), &earlier, &current);
+        assert_eq!(is_kept, expected, "{written}");
+    }
+}
