@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
+use std::time::Instant;
 
 use super::against::Step;
 use super::behaviour::Behaviour;
@@ -49,6 +50,8 @@ pub(super) struct Exploration {
     stoppable_scenarios: Vec<String>,
     /// Used under `--against`.
     pub step: Step,
+    /// Under `--against`, when the new version's first run should have ended.
+    pub overdue_at: Option<Instant>,
     poison_unit: Option<Unit>,
     redrive_unit: Option<Unit>,
     malformed_unit: Option<Unit>,
@@ -140,6 +143,7 @@ impl Exploration {
             witnesses: WitnessPlanner::default(),
             stoppable_scenarios: Vec::new(),
             step: Step::default(),
+            overdue_at: None,
             poison_unit,
             redrive_unit,
             behaviour: None,

@@ -1,15 +1,20 @@
 //! Puts the stages of the old version before and after those of an ordinary `try`.
 
 use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
 use super::OldVersion;
 use crate::drivers::pipeline::stages::FinishedStages;
-use crate::drivers::service::exploration::Exploration;
+use crate::drivers::service::exploration::{Exploration, unit_of};
 use crate::names::Outcome;
 use crate::plan::trial::{FAULT_FREE, Renewed, Trial};
 use crate::plan::{Cell, Plan};
+use crate::run::admission::fixed_port;
 use crate::verdict::against::{combine, may_be_regression, outcome_of_old};
 use crate::verdict::{CellReport, fault_free};
+
+/// The new version may be hanging once it has taken this many times as long as the old one.
+const OVERDUE_FACTOR: u32 = 2;
 
 /// What the latest stage has run.
 #[derive(Debug, Clone, Default)]
@@ -32,6 +37,16 @@ fn with_old_cells(mut plan: Plan, finished: &FinishedStages) -> Plan {
     plan
 }
 
+/// The duration of the old version's first fault-free run. `None` if it has a fixed port, because
+/// two runs of the new version would then collide.
+fn usual_duration(finished: &FinishedStages) -> Option<Duration> {
+    let units = finished.plan.cells.first()?.baseline_ids().filter_map(|id| finished.unit(&id));
+    let histories = Vec::from_iter(units.filter_map(|unit| finished.global_history(unit)));
+    let records = histories.first()?.records();
+    let duration_us = records.last()?.at_us.saturating_sub(records.first()?.at_us);
+    fixed_port(&histories).is_none().then_some(Duration::from_micros(duration_us))
+}
+
 impl Exploration {
     /// The plan of the whole run with its next stage, or `None` at its end.
     pub(in crate::drivers::service) fn plan_stage(
@@ -44,7 +59,7 @@ impl Exploration {
         if let Step::NewVersion = self.step {
             return match self.plan_next(&finished.with_cells(is_new))? {
                 Some(plan) => Ok(Some(with_old_cells(plan, finished))),
-                None if finished.is_running() => Ok(None),
+                None if finished.is_running() => Ok(self.repeat_overdue_run(finished)),
                 None => self.plan_problems_on_old(&old, finished),
             };
         }
@@ -59,6 +74,20 @@ impl Exploration {
             Step::OldVersion(problems) => self.plan_repeats(&problems, finished).map(Some),
             Step::NewVersion | Step::Repeats => self.plan_second_round(finished),
         }
+    }
+
+    /// Starts the repetition of the new version's first run while that still runs, so that a hang
+    /// is waited for once. It gets its cell only if the first run fails.
+    fn repeat_overdue_run(&mut self, finished: &FinishedStages) -> Option<Plan> {
+        self.overdue_at.take_if(|overdue_at| *overdue_at <= Instant::now())?;
+        let overdue = finished.plan.with_cells(|cell| {
+            is_new(cell) && cell.name() == FAULT_FREE && finished.is_unfinished(&cell.baseline)
+        });
+        let repeat = overdue.into_trial(Trial::NewAgain, Renewed::AllUnits);
+        let first_run = unit_of(&repeat, &repeat.cells.first()?.baseline)?;
+        let mut plan = finished.plan.clone();
+        plan.units.push(first_run.clone());
+        Some(plan)
     }
 
     fn plan_second_round(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
@@ -92,6 +121,8 @@ impl Exploration {
             return Ok(None);
         }
         self.step = Step::NewVersion;
+        self.overdue_at =
+            usual_duration(finished).map(|usual| Instant::now() + usual * OVERDUE_FACTOR);
         Ok(Some(with_old_cells(self.start_again(finished)?, finished)))
     }
 
