@@ -148,7 +148,10 @@ pub(crate) fn judge_trials(
     run: &RunRecord,
     source: HistorySource<'_>,
 ) -> Vec<CellReport> {
-    let units = judge_units(plan, run, source, |_| true);
+    let subject_ids = BTreeSet::from_iter(plan.cells.iter().flat_map(|cell| cell.subject_ids()));
+    let is_needed =
+        |unit: &Unit| unit.kind != crate::plan::UnitKind::Subject || subject_ids.contains(&unit.id);
+    let units = judge_units(plan, run, source, is_needed);
     plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect()
 }
 

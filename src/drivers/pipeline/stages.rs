@@ -227,7 +227,7 @@ impl FinishedStages {
             Some(self.plan.units_without(unit.state_check()?, &unsent))
         };
         let mut plan = self.plan.clone();
-        for unit in self.plan.cells.iter().filter_map(needed_by).flatten() {
+        for unit in self.open_cells().filter_map(needed_by).flatten() {
             if plan.units.iter().all(|planned| planned.id != unit.id) {
                 plan.units.push(unit);
             }

@@ -53,6 +53,16 @@ impl Exploration {
         &mut self,
         finished: &FinishedStages,
     ) -> Result<Option<Plan>, String> {
+        loop {
+            let next = self.plan_step(finished)?;
+            // An empty stage would only save and load the plan again.
+            if finished.is_running() || next.as_ref() != Some(&finished.plan) {
+                return Ok(next);
+            }
+        }
+    }
+
+    fn plan_step(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
         let Some(old) = self.test.service.old_version.clone() else {
             return self.plan_next_with_reuse(finished);
         };
@@ -94,8 +104,11 @@ impl Exploration {
         if !self.test.selection.is_first_round || !self.has_scenarios() {
             return Ok(None);
         }
+        // Only a scenario that was repeated can be a regression.
+        let is_repeated =
+            |cell: &Cell| finished.plan.cell_of_trial(Trial::NewAgain, cell.name()).is_some();
         let (cells, trials): (Vec<Cell>, Vec<CellReport>) =
-            finished.judge(|_| true).into_iter().unzip();
+            finished.judge(is_repeated).into_iter().unzip();
         let (_, reports) = combine(&cells, trials);
         if reports.iter().any(|report| report.outcome == Outcome::Fail) {
             return Ok(None);
