@@ -121,16 +121,18 @@ fn a_quick_run_needs_one_workload_and_tests_the_dlq_and_the_redrive() {
 }
 
 #[test]
-fn a_likely_failure_follows_only_the_long_waits_and_under_fail_fast_not_even_those() {
+fn one_likely_failure_precedes_the_long_waits_and_under_fail_fast_all_do() {
     let dir = tempfile::tempdir().expect("a directory");
     let plan = draft_plan(dir.path(), "--broker kafka --message {event} -- true").expect("a plan");
-    let subjects = |ids: [&str; 3]| ids.map(|id| subject_and_reference(&plan, id)[0].clone());
+    let subjects = |ids: [&str; 4]| ids.map(|id| subject_and_reference(&plan, id)[0].clone());
+    let first = "try/published-twice";
     let [other, likely, long] = ["try/old-event", "try/ack-timeout", "try/traffic-idle-gap"];
-    for (on_failure, expected) in
-        [(OnFailure::GoOn, [long, likely, other]), (OnFailure::StartNoMore, [likely, other, long])]
-    {
-        let mut units = subjects([other, likely, long]);
-        start_early(&[likely.to_owned()].into(), on_failure, &plan, &mut units);
+    for (on_failure, expected) in [
+        (OnFailure::GoOn, [first, long, likely, other]),
+        (OnFailure::StartNoMore, [likely, first, other, long]),
+    ] {
+        let mut units = subjects([other, likely, long, first]);
+        start_early(&[first, likely].map(String::from).into(), on_failure, &plan, &mut units);
         assert_eq!(units.map(|unit| unit.id), subjects(expected).map(|unit| unit.id));
     }
 }

@@ -37,6 +37,8 @@ pub(super) fn start_first(scenarios: &BTreeSet<String>, plan: &Plan, units: &mut
 }
 
 /// If the run goes on after a failure, the long waits and the units that others need stay ahead.
+/// Only the first of these scenarios precedes them, so that a result comes early even if the units
+/// take turns.
 pub(crate) fn start_early(
     scenarios: &BTreeSet<String>,
     on_failure: OnFailure,
@@ -49,5 +51,7 @@ pub(crate) fn start_early(
             let is_needed = unit.is_reference() || matches!(unit.kind, UnitKind::Control(_));
             !is_needed && expected_wait_ms(unit) < LONG_WAIT_MS
         });
+        let first = plan.cells.iter().find(|cell| scenarios.contains(&cell.scenario));
+        start_first(&BTreeSet::from_iter(first.map(|cell| cell.scenario.clone())), plan, units);
     }
 }
