@@ -51,11 +51,11 @@ fn is_repeated(combination: Combination, request: &Interaction) -> bool {
 }
 
 /// The others need `--thorough`. A failed write rolls back like a failed commit, and a crash after
-/// a commit repeats the event like a lost response.
+/// a commit repeats the event like a lost response. The client library resends a publish.
 fn is_essential(combination: Combination, request: &Interaction) -> bool {
-    let is_unknown_commit = combination.disruption == Disruption::ResponseLost
-        && request.dependency == Dependency::Database;
-    is_effect(request) && !is_unknown_commit
+    let is_covered = combination.disruption == Disruption::ResponseLost
+        && (request.dependency == Dependency::Database || request.operation == Operation::Publish);
+    is_effect(request) && !is_covered
 }
 
 fn describe(path: &CodePath) -> String {

@@ -3,7 +3,8 @@
 
 use super::other_paths::PATH_INFIX;
 use super::{Candidate, Scenarios};
-use crate::drivers::service::matrix::{Disruption, Matrix, Position};
+use crate::drivers::service::matrix::{Combination, Disruption, Matrix, Position, is_effect};
+use crate::names::interaction::Operation;
 
 /// The disruptions that depend most on the handler. The others mainly test the consumer loop, which
 /// the topics share.
@@ -41,16 +42,32 @@ impl Scenarios<'_> {
         let mut candidates = vec![Candidate::prelude(self.published_twice())];
         let matrices = Matrix::all(self.service, self.behaviour);
         for matrix in matrices.iter().filter(|matrix| matrix.flow.is_main()) {
-            for (combination, candidate) in self.candidates_of(matrix) {
+            for (combination, mut candidate) in self.candidates_of(matrix) {
                 let step = matrix.step(combination);
                 let is_repeated = REPEATED.contains(&combination.disruption)
                     && combination.position == Position::LastOfKey
                     && step.events.contains(&self.service.target_event())
                     && !matrix.can_lose_ack(combination);
+                candidate.is_default &= !self.repeats_crash_at_effect(matrix, combination);
                 candidates.extend(is_repeated.then_some(candidate));
             }
         }
         candidates
+    }
+
+    /// A crash at a statement or after the ACK shows an early ACK, and so does one before the
+    /// handler's effect, if the proxy sees all effects.
+    fn repeats_crash_at_effect(&self, matrix: &Matrix<'_>, combination: Combination) -> bool {
+        let shows_early_ack = matches!(
+            (combination.disruption, matrix.step(combination).interaction.operation),
+            (Disruption::KilledBefore, Operation::Read | Operation::Write)
+                | (Disruption::KilledAfter, Operation::Acknowledge)
+        );
+        let target = self.service.target_event();
+        let mut effects = matrix.flow.steps.iter().filter(|step| is_effect(&step.interaction));
+        shows_early_ack
+            && self.service.consumer.probes.is_empty()
+            && effects.any(|step| step.has_ids && step.events.contains(&target))
     }
 }
 
