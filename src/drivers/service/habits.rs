@@ -14,6 +14,11 @@ use crate::evidence::starvation::Starvation;
 use crate::names::event_id::{event_id, ordinal_of};
 use crate::names::interaction::Operation;
 
+/// On a busy machine, the shortest pause of a fast service was about 0.1 s.
+const OWN_PAUSE: Duration = Duration::from_millis(200);
+/// Overloaded servers have slowed a fast service to about half of this for each event.
+const BEYOND_OVERLOAD: Duration = Duration::from_millis(500);
+
 /// The timeouts with which a worker joined its group, the shortest first.
 pub(super) fn timeouts_ms(history: &History, wanted: &str) -> Vec<u32> {
     let timeouts = history.global_events().find_map(|event| match event {
@@ -86,7 +91,16 @@ pub(super) fn time_per_event(serial: &History, burst: &History, events: u32) -> 
     let spans_us = of_events
         .filter_map(|one| Some(own_time_us(burst, *one.first_times_us.first()?, one.last_us)));
     let handling = Duration::from_micros(spans_us.max().unwrap_or(0)) / events.max(1);
-    handling + median_pause(serial) / GROUP_EVENTS as u32
+    let is_slow = always_pauses(serial) || handling > BEYOND_OVERLOAD;
+    let own_handling = if is_slow { handling } else { Duration::ZERO };
+    own_handling + median_pause(serial) / GROUP_EVENTS as u32
+}
+
+/// A sleep delays every event, but overload spares some. The first event often shows no pause.
+fn always_pauses(serial: &History) -> bool {
+    let later = footprints::of(serial).skip(1).filter(|footprint| !footprint.tables.is_empty());
+    let shortest_us = later.map(|footprint| footprint.longest_pause_us).min();
+    shortest_us.is_none_or(|pause_us| Duration::from_micros(pause_us) >= OWN_PAUSE)
 }
 
 /// The part of a period that the service would also need on an idle machine. Each request passes
@@ -157,5 +171,7 @@ mod tests {
         };
         assert_eq!(median_pause(&history(&[900, 0, 0].map(footprint))).as_micros(), 0);
         assert_eq!(median_pause(&history(&[900, 0, 800].map(footprint))).as_micros(), 800);
+        assert!(always_pauses(&history(&[0, 254_000, 308_000].map(footprint))));
+        assert!(!always_pauses(&history(&[0, 716_000, 91_000].map(footprint))));
     }
 }
