@@ -23,6 +23,7 @@ pub(crate) mod publish;
 pub(crate) mod pulsar;
 pub(crate) mod refusal;
 mod seen_settings;
+pub(crate) mod sql_tokens;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

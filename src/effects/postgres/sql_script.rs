@@ -5,17 +5,13 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 use super::restore;
+use crate::wire::postgres::sql::first_token;
+use crate::wire::sql_tokens::Lexeme;
 
 pub(super) fn regex(pattern: &str) -> Regex {
     Regex::new(pattern).expect("a constant pattern")
 }
 
-static TOKEN: LazyLock<Regex> = LazyLock::new(|| {
-    regex(
-        r#"(?s)^(?:\s+|--[^\n]*|/\*|\\[^\n]*|[eE]'(?:[^'\\]|\\.|'')*'|'[^']*'|"[^"]*"|(?x)
-        \$(?:[^\W\d]\w*)?\$|\w[\w$]*|.)"#,
-    )
-});
 static COPY: LazyLock<Regex> = LazyLock::new(|| regex(r"(?is)^COPY\s.*\sFROM\s+STDIN\b"));
 static COPY_END: LazyLock<Regex> = LazyLock::new(|| regex(r"(?m)^\\\.\r?$"));
 /// The comments that end a statement in Drizzle, Migratus, Bun, goose and sql-migrate.
@@ -51,16 +47,15 @@ pub(super) fn split(file: &str, text: &str, first_line: usize) -> Result<Vec<Sta
     let mut statements = Vec::new();
     let mut rest = text.trim_start_matches('\u{feff}');
     let mut line = first_line;
-    while !rest.is_empty() {
-        let mut length = token_length(rest);
-        let token = &rest[..length];
+    while let Some((token, lexeme)) = next_token(rest) {
+        let mut length = token.len();
         if let Some(command) = token.strip_prefix('\\') {
             let harmless = ["restrict", "unrestrict", "c", "connect", "echo", "set", "encoding"];
             let name = command.split_whitespace().next().unwrap_or_default();
             if !harmless.contains(&name) {
                 return Err(format!("{file}:{line}: the psql command \\{name} is not supported"));
             }
-        } else if !is_space_or_comment(token) && token != ";" {
+        } else if !lexeme.is_space_or_comment() && token != ";" {
             length = statement_length(rest);
             let sql = rest[..length].to_owned();
             let mut data = None;
@@ -80,24 +75,23 @@ pub(super) fn split(file: &str, text: &str, first_line: usize) -> Result<Vec<Sta
 
 /// The statement without its comments, string literals and quoted function bodies.
 pub(super) fn without_literals(sql: &str) -> String {
-    tokens(sql).map(|token| if is_code(token) { token } else { " " }).collect()
+    tokens(sql).map(|(token, lexeme)| if is_code(lexeme) { token } else { " " }).collect()
 }
 
 /// Whether this byte of a statement is outside its comments, literals and quoted function bodies.
 pub(super) fn is_code_at(sql: &str, offset: usize) -> bool {
     let mut end = 0;
-    for token in tokens(sql) {
+    for (token, lexeme) in tokens(sql) {
         end += token.len();
         if offset < end {
-            return is_code(token);
+            return is_code(lexeme);
         }
     }
     false
 }
 
-fn is_code(token: &str) -> bool {
-    let is_literal = token.ends_with('\'') || (token.len() > 1 && token.starts_with('$'));
-    !is_space_or_comment(token) && !is_literal
+fn is_code(lexeme: Lexeme) -> bool {
+    !lexeme.is_space_or_comment() && lexeme != Lexeme::String
 }
 
 /// The length of the next statement. Rules and `BEGIN ATOMIC` bodies contain semicolons.
@@ -106,12 +100,12 @@ fn statement_length(text: &str) -> usize {
     let mut end = 0;
     let mut depth = 0_u32;
     let mut previous_token = String::new();
-    for token in tokens(text) {
+    for (token, lexeme) in tokens(text) {
         offset += token.len();
         if token.starts_with("--") && SEPARATOR.is_match(token) {
             break;
         }
-        if is_space_or_comment(token) {
+        if lexeme.is_space_or_comment() {
             continue;
         }
         end = offset;
@@ -128,54 +122,25 @@ fn statement_length(text: &str) -> usize {
     end
 }
 
-fn tokens(text: &str) -> impl Iterator<Item = &str> {
-    let mut rest = text;
+pub(super) fn tokens(mut text: &str) -> impl Iterator<Item = (&str, Lexeme)> {
     std::iter::from_fn(move || {
-        if rest.is_empty() {
-            return None;
-        }
-        let (token, after) = rest.split_at(token_length(rest));
-        rest = after;
-        Some(token)
+        let (token, lexeme) = next_token(text)?;
+        text = &text[token.len()..];
+        Some((token, lexeme))
     })
 }
 
-/// The length of the next token. Comments and quoted text are single tokens.
-fn token_length(text: &str) -> usize {
-    let token = TOKEN.find(text).map_or(text, |matched| matched.as_str());
-    if token == "/*" {
-        return block_comment_length(text);
-    }
-    let is_dollar_quote = token.len() > 1 && token.starts_with('$');
-    if is_dollar_quote {
-        let body_length = text[token.len()..].find(token);
-        return body_length.map_or(text.len(), |length| length + 2 * token.len());
-    }
-    token.len()
-}
-
-/// Block comments nest in PostgreSQL.
-fn block_comment_length(text: &str) -> usize {
-    let mut depth = 1;
-    let mut end = 2;
-    while depth > 0 && end < text.len() {
-        match text.as_bytes()[end..] {
-            [b'/', b'*', ..] => {
-                depth += 1;
-                end += 2;
-            }
-            [b'*', b'/', ..] => {
-                depth -= 1;
-                end += 2;
-            }
-            _ => end += 1,
-        }
-    }
-    end
-}
-
-fn is_space_or_comment(token: &str) -> bool {
-    token.trim().is_empty() || token.starts_with("--") || token.starts_with("/*")
+/// Unlike a query, a script can have psql commands and Unicode spaces.
+fn next_token(text: &str) -> Option<(&str, Lexeme)> {
+    let space_length = text.len() - text.trim_start().len();
+    let (length, lexeme) = match first_token(text.as_bytes())? {
+        _ if space_length > 0 => (space_length, Lexeme::Space),
+        _ if text.starts_with('\\') => (text.find('\n').unwrap_or(text.len()), Lexeme::Symbol),
+        // Otherwise the server's error would quote the rest of the file.
+        (_, Lexeme::Unterminated) => (1, Lexeme::String),
+        token => token,
+    };
+    Some((&text[..length], lexeme))
 }
 
 #[cfg(test)]
@@ -203,6 +168,18 @@ mod tests {
         assert_eq!(actual, (3..).zip(kept).chain([(9, "SELECT 2")]).collect::<Vec<_>>());
         assert_eq!(statements[3].data.as_deref(), Some("1\t';\n"));
         assert!(SqlScript::parse("f", "\n\\i other.sql").is_err_and(|e| e.starts_with("f:2:")));
+    }
+
+    #[test]
+    fn only_a_tag_starts_a_dollar_quote() {
+        assert_eq!(without_literals("f($1,$2,${a},${b},a$b$)"), "f($1,$2,${a},${b},a$b$)");
+        assert_eq!(without_literals("f($$;$$,$é_1$ $$ $é_1$)"), "f( , )");
+    }
+
+    #[test]
+    fn a_stray_quote_or_space_does_not_join_statements() {
+        let statements = split("f", "SELECT it's;\u{a0}SELECT 2", 1).expect("valid");
+        assert_eq!(statements[1].sql, "SELECT 2");
     }
 
     #[test]

@@ -1,29 +1,6 @@
 //! Splits MySQL's SQL into tokens, and shows it without its values.
 
-use crate::wire::postgres::text::{push_once, without_middle};
-
-/// The rest of a longer query is not shown.
-const SHOWN_BYTES: usize = 16 * 1024;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Lexeme {
-    /// Whitespace or a comment.
-    Space,
-    /// In single or double quotes. Under `ANSI_QUOTES`, the latter is a name.
-    String,
-    QuotedName,
-    /// A quote that is never closed, with the rest of the text.
-    Unterminated,
-    /// A keyword, name, variable or number.
-    Word,
-    Symbol,
-}
-
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Token<'a> {
-    pub lexeme: Lexeme,
-    pub bytes: &'a [u8],
-}
+use crate::wire::sql_tokens::{self, Lexeme, SHOWN_BYTES, Token, end_of, quoted, word_or_symbol};
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Sql<'a> {
@@ -32,42 +9,22 @@ pub(super) struct Sql<'a> {
     pub has_escapes: bool,
 }
 
-impl Token<'_> {
-    pub fn is(&self, word: &str) -> bool {
-        self.bytes.eq_ignore_ascii_case(word.as_bytes())
-    }
-
-    pub fn is_any(&self, words: &[&str]) -> bool {
-        words.iter().any(|word| self.is(word))
-    }
-
-    pub fn is_value(&self) -> bool {
-        self.lexeme == Lexeme::String
-            || self.bytes.first().is_some_and(u8::is_ascii_digit)
-            || self.is_any(&["TRUE", "FALSE"])
-    }
-}
-
 impl<'a> Sql<'a> {
     /// Splits the whole text into non-empty pieces.
     pub fn tokens(self) -> impl Iterator<Item = Token<'a>> {
-        let in_word =
-            |byte: &&u8| byte.is_ascii_alphanumeric() || b"_$@".contains(byte) || **byte > 127;
-        let mut text = self.text;
-        std::iter::from_fn(move || {
-            let first = text.first()?;
-            let (length, lexeme) = match text {
-                [b'#', ..] | [b'-', b'-', 0..=b' ', ..] => (end_of(text, 1, b"\n"), Lexeme::Space),
-                [b'/', b'*', ..] => (end_of(text, 2, b"*/"), Lexeme::Space),
+        sql_tokens::split(self.text, move |text| {
+            Some(match text {
+                [] => return None,
+                [b'#', ..] | [b'-', b'-', 0..=b' ', ..] => {
+                    (end_of(text, 1, b"\n"), Lexeme::Comment)
+                }
+                [b'/', b'*', ..] => (end_of(text, 2, b"*/"), Lexeme::Comment),
+                // Under `ANSI_QUOTES`, the latter starts a name.
                 [b'\'' | b'"', ..] => quoted(text, self.has_escapes, Lexeme::String),
                 [b'`', ..] => quoted(text, false, Lexeme::QuotedName),
                 [0..=b' ', ..] => (1, Lexeme::Space),
-                _ if in_word(&first) => (text.iter().take_while(in_word).count(), Lexeme::Word),
-                _ => (1, Lexeme::Symbol),
-            };
-            let (bytes, rest) = text.split_at(length);
-            text = rest;
-            Some(Token { lexeme, bytes })
+                _ => word_or_symbol(text, b"_$@"),
+            })
         })
     }
 
@@ -94,31 +51,8 @@ impl<'a> Sql<'a> {
     pub fn without_values(self) -> String {
         let start = Self { text: &self.text[..self.text.len().min(SHOWN_BYTES)], ..self };
         let tokens = Vec::from_iter(start.tokens());
-        let ends_at_first_string = has_doubtful_quotes(&tokens);
-        let mut line = String::new();
-        for token in tokens {
-            match token.lexeme {
-                Lexeme::String | Lexeme::Unterminated if ends_at_first_string => {
-                    line.push('…');
-                    break;
-                }
-                Lexeme::Space => push_once(&mut line, ' '),
-                _ if token.is_value() || token.is(".") && line.ends_with('?') => {
-                    push_once(&mut line, '?');
-                }
-                _ => line.push_str(&String::from_utf8_lossy(token.bytes)),
-            }
-        }
-        without_middle(line.trim().trim_end_matches(';'))
+        sql_tokens::without_values(&tokens, sql_tokens::has_doubtful_quotes(&tokens))
     }
-}
-
-/// Whether a part of a value may lie outside the strings, because a quote was not escaped.
-fn has_doubtful_quotes(tokens: &[Token<'_>]) -> bool {
-    let runs_into_word =
-        |pair: &[Token<'_>]| (pair[0].lexeme, pair[1].lexeme) == (Lexeme::String, Lexeme::Word);
-    tokens.last().is_some_and(|last| last.lexeme == Lexeme::Unterminated)
-        || tokens.windows(2).any(runs_into_word)
 }
 
 fn unescape(escaped: u8) -> u8 {
@@ -130,26 +64,6 @@ fn unescape(escaped: u8) -> u8 {
         b't' => b'\t',
         b'Z' => 0x1a,
         other => other,
-    }
-}
-
-/// The index after the next `delimiter`, or the end of the text.
-fn end_of(text: &[u8], from: usize, delimiter: &[u8]) -> usize {
-    let distance = memchr::memmem::find(&text[from..], delimiter);
-    distance.map_or(text.len(), |distance| from + distance + delimiter.len())
-}
-
-fn quoted(text: &[u8], has_escapes: bool, lexeme: Lexeme) -> (usize, Lexeme) {
-    let quote = text[0];
-    let mut length = 1;
-    loop {
-        length += match text[length..] {
-            [] => return (length, Lexeme::Unterminated),
-            [b'\\', _, ..] if has_escapes => 2,
-            [first, second, ..] if first == quote && second == quote => 2,
-            [first, ..] if first == quote => return (length + 1, lexeme),
-            _ => 1,
-        };
     }
 }
 

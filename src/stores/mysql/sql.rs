@@ -1,8 +1,9 @@
 //! Splits a query into statements, and finds what each does and to which table.
 
-use super::lexer::{Lexeme, Sql, Token};
+use super::lexer::Sql;
 use crate::wire::find_events;
 use crate::wire::postgres::access::Access;
+use crate::wire::sql_tokens::{Lexeme, Token};
 
 /// Bounds the events of a statement or transaction.
 pub(super) const EVENTS_MAX: usize = 1 << 12;
@@ -64,7 +65,8 @@ pub(super) struct Statement {
 }
 
 pub(super) fn parse(sql: Sql<'_>) -> Vec<Statement> {
-    let all_tokens = Vec::from_iter(sql.tokens().filter(|token| token.lexeme != Lexeme::Space));
+    let all_tokens =
+        Vec::from_iter(sql.tokens().filter(|token| !token.lexeme.is_space_or_comment()));
     let mut rest = all_tokens.as_slice();
     let mut statements = Vec::new();
     while !rest.is_empty() {

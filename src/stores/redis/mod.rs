@@ -1,7 +1,8 @@
 //! Redis and Valkey.
 //!
 //! The dissector splits RESP itself: the client library's parser neither reports where a frame ends
-//! nor reads inline commands.
+//! nor reads inline commands. It also copies every value, and refuses deep nesting and errors that
+//! are not UTF-8, after which responses could no longer be paired with their requests.
 
 mod command;
 mod dissector;

@@ -6,7 +6,7 @@ mod error;
 pub(super) mod event_ids;
 pub(crate) mod fallback;
 mod session;
-mod sql;
+pub(crate) mod sql;
 pub(crate) mod startup;
 pub(crate) mod text;
 

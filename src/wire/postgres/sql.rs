@@ -5,6 +5,7 @@ use StatementKind::{Begin, Commit, CopyIn, Other, Rollback, Savepoint, Write};
 use super::access::{Access, main_clause};
 use super::fallback;
 use crate::names::interaction::Operation;
+use crate::wire::sql_tokens::{self, Lexeme, end_of, quoted, word_or_symbol};
 
 /// What a statement does, as far as its keywords show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -97,54 +98,39 @@ fn classify_statement(tokens: &[&[u8]]) -> StatementKind {
 
 /// Words, quoted strings, semicolons, commas, stars and brackets, without comments.
 fn tokenize(sql: &[u8]) -> Vec<&[u8]> {
-    let tokens = lexemes(sql).filter(|(lexeme, bytes)| match lexeme {
-        Lexeme::Comment => false,
-        Lexeme::Symbol => matches!(*bytes, b";" | b"," | b"(" | b")" | b"[" | b"]" | b"*"),
-        Lexeme::String | Lexeme::QuotedName | Lexeme::Word => true,
+    let tokens = sql_tokens::split(sql, first_token).filter(|token| match token.lexeme {
+        Lexeme::Symbol => matches!(token.bytes, b";" | b"," | b"(" | b")" | b"[" | b"]" | b"*"),
+        other => !other.is_space_or_comment(),
     });
-    tokens.map(|(_, bytes)| bytes).collect()
+    tokens.map(|token| token.bytes).collect()
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Lexeme {
-    Comment,
-    String,
-    QuotedName,
-    /// A keyword, name, number or parameter.
-    Word,
-    /// Any other byte, including whitespace.
-    Symbol,
-}
-
-/// Splits the whole text into non-empty pieces.
-pub(super) fn lexemes(mut sql: &[u8]) -> impl Iterator<Item = (Lexeme, &[u8])> {
-    let in_word =
-        |byte: &&u8| byte.is_ascii_alphanumeric() || b"_.$".contains(byte) || **byte > 127;
-    std::iter::from_fn(move || {
-        let first = sql.first()?;
-        let (length, lexeme) = match sql {
-            [b'-', b'-', ..] => (index_after(sql, 2, b"\n"), Lexeme::Comment),
-            [b'/', b'*', ..] => (comment_length(sql), Lexeme::Comment),
-            [b'E' | b'e', b'\'', ..] => (escape_string_length(sql), Lexeme::String),
-            [b'\'', ..] => (index_after(sql, 1, b"'"), Lexeme::String),
-            [b'"', ..] => (index_after(sql, 1, b"\""), Lexeme::QuotedName),
-            [b'$', next, ..] if !next.is_ascii_digit() => {
-                let tag = &sql[..index_after(sql, 1, b"$")];
-                (index_after(sql, tag.len(), tag), Lexeme::String)
-            }
-            _ if in_word(&first) => (sql.iter().take_while(in_word).count(), Lexeme::Word),
-            _ => (1, Lexeme::Symbol),
-        };
-        let (bytes, rest) = sql.split_at(length);
-        sql = rest;
-        Some((lexeme, bytes))
+/// The length and kind of the first token. All code that reads PostgreSQL's SQL uses this.
+pub(crate) fn first_token(sql: &[u8]) -> Option<(usize, Lexeme)> {
+    if let Some(tag) = dollar_tag(sql) {
+        return Some((end_of(sql, tag.len(), tag), Lexeme::String));
+    }
+    Some(match sql {
+        [] => return None,
+        [b'-', b'-', ..] => (end_of(sql, 2, b"\n"), Lexeme::Comment),
+        [b'/', b'*', ..] => (comment_length(sql), Lexeme::Comment),
+        [b'E' | b'e', b'\'', ..] => (1 + quoted(&sql[1..], true, Lexeme::String).0, Lexeme::String),
+        [b'\'', rest @ ..] if !rest.contains(&b'\'') => (sql.len(), Lexeme::Unterminated),
+        [b'\'', ..] => (end_of(sql, 1, b"'"), Lexeme::String),
+        [b'"', ..] => (end_of(sql, 1, b"\""), Lexeme::QuotedName),
+        [first, ..] if first.is_ascii_whitespace() => (1, Lexeme::Space),
+        _ => word_or_symbol(sql, b"_.$"),
     })
 }
 
-/// The index after the next `delimiter`, or the end of the text.
-fn index_after(sql: &[u8], from: usize, delimiter: &[u8]) -> usize {
-    let distance = sql[from..].windows(delimiter.len()).position(|window| window == delimiter);
-    distance.map_or(sql.len(), |distance| from + distance + delimiter.len())
+/// `$$` or `$name$`, but neither a parameter nor a migration tool's `${placeholder}`.
+fn dollar_tag(sql: &[u8]) -> Option<&[u8]> {
+    let rest = sql.strip_prefix(b"$")?;
+    let name_length = match word_or_symbol(rest, b"_") {
+        (length, Lexeme::Word) if !rest[0].is_ascii_digit() => length,
+        _ => 0,
+    };
+    sql.get(..name_length + 2).filter(|tag| tag.ends_with(b"$"))
 }
 
 /// Block comments nest in PostgreSQL.
@@ -159,18 +145,6 @@ fn comment_length(sql: &[u8]) -> usize {
         };
     }
     length
-}
-
-fn escape_string_length(sql: &[u8]) -> usize {
-    let mut length = 2;
-    loop {
-        length += match sql[length..] {
-            [] => return length,
-            [b'\\', _, ..] | [b'\'', b'\'', ..] => 2,
-            [b'\'', ..] => return length + 1,
-            _ => 1,
-        };
-    }
 }
 
 #[cfg(test)]

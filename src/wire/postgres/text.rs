@@ -3,41 +3,24 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::sql::{Lexeme, lexemes};
-
-/// The rest of a longer query is not kept.
-const MAX_BYTES: usize = 16 * 1024;
-/// A long query is shown with its end, which has its conditions.
-const START_CHARS: usize = 200;
-const END_CHARS: usize = 160;
+use super::sql::first_token;
+use crate::wire::sql_tokens::{self, Lexeme, SHOWN_BYTES, Token, has_doubtful_quotes};
 
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct SqlText(Arc<[u8]>);
 
 impl SqlText {
     pub(super) fn new(sql: &[u8]) -> Self {
-        Self(Arc::from(&sql[..sql.len().min(MAX_BYTES)]))
+        Self(Arc::from(&sql[..sql.len().min(SHOWN_BYTES)]))
     }
 
     /// One line, with `?` for each literal.
     pub(crate) fn without_values(&self) -> String {
-        let lexemes: Vec<(Lexeme, &[u8])> = lexemes(&self.0).collect();
-        let ends_at_first_string = has_doubtful_quotes(&lexemes);
-        let mut text = String::new();
-        for (lexeme, bytes) in lexemes {
-            let is_space = lexeme == Lexeme::Comment || bytes[0].is_ascii_whitespace();
-            if lexeme == Lexeme::String && ends_at_first_string {
-                text.push('…');
-                break;
-            } else if is_space {
-                push_once(&mut text, ' ');
-            } else if lexeme == Lexeme::String || is_constant(bytes) {
-                push_once(&mut text, '?');
-            } else {
-                text.push_str(&String::from_utf8_lossy(bytes));
-            }
-        }
-        without_middle(text.trim().trim_end_matches(';'))
+        let tokens = Vec::from_iter(sql_tokens::split(&self.0, first_token));
+        // Whether a backslash escapes a quote depends on a setting of the session.
+        let may_be_escaped = |token: &Token<'_>| matches!(token.bytes, [b'\'', .., b'\\', b'\'']);
+        let is_doubtful = has_doubtful_quotes(&tokens) || tokens.iter().any(may_be_escaped);
+        sql_tokens::without_values(&tokens, is_doubtful)
     }
 }
 
@@ -51,7 +34,7 @@ impl fmt::Debug for SqlText {
 pub(crate) fn split_statements(sql: &str) -> Vec<String> {
     let mut statements = Vec::new();
     let mut current = String::new();
-    for (lexeme, bytes) in lexemes(sql.as_bytes()) {
+    for Token { lexeme, bytes } in sql_tokens::split(sql.as_bytes(), first_token) {
         if lexeme == Lexeme::Comment {
             current.push('\n');
         } else if bytes == b";" {
@@ -64,39 +47,6 @@ pub(crate) fn split_statements(sql: &str) -> Vec<String> {
     statements.push(current.trim().to_owned());
     statements.retain(|statement| !statement.is_empty());
     statements
-}
-
-pub(crate) fn push_once(text: &mut String, character: char) {
-    if !text.ends_with(character) {
-        text.push(character);
-    }
-}
-
-fn is_constant(word: &[u8]) -> bool {
-    matches!(word, [b'0'..=b'9', ..] | [b'.', b'0'..=b'9', ..])
-        || word.eq_ignore_ascii_case(b"true")
-        || word.eq_ignore_ascii_case(b"false")
-}
-
-/// Whether a part of a value may lie outside the strings: a quote was not escaped, or it was
-/// escaped with a backslash, whose meaning depends on a setting of the session.
-fn has_doubtful_quotes(lexemes: &[(Lexeme, &[u8])]) -> bool {
-    let is_doubtful = |(_, bytes): &(Lexeme, &[u8])| match bytes {
-        [b'\'', content @ .., b'\''] => content.ends_with(b"\\"),
-        other => other.starts_with(b"'"),
-    };
-    lexemes.iter().any(is_doubtful)
-        || lexemes.windows(2).any(|pair| (pair[0].0, pair[1].0) == (Lexeme::String, Lexeme::Word))
-}
-
-pub(crate) fn without_middle(text: &str) -> String {
-    let chars: Vec<char> = text.chars().collect();
-    if chars.len() <= START_CHARS + END_CHARS {
-        return text.to_owned();
-    }
-    let start = String::from_iter(&chars[..START_CHARS]);
-    let end = String::from_iter(&chars[chars.len() - END_CHARS..]);
-    format!("{start} … {end}")
 }
 
 #[cfg(test)]

@@ -291,8 +291,7 @@ fn check_placeholders(
             }
         }
         // In SQL, a brace can occur only in quotes.
-        let has_brace = |code: &str| code.split('"').step_by(2).any(|part| part.contains('{'));
-        if sql.contains('{') && has_brace(&sql_script::without_literals(sql)) {
+        if sql.contains('{') && sql_script::tokens(sql).any(|(token, _)| token == "{") {
             return Err(format!("{}:{line} has a placeholder or template", file.path));
         }
     }
