@@ -93,7 +93,7 @@ fn check_schema(schema: &str, effects: &BTreeMap<String, String>) -> Result<(), 
     if schema.is_empty() {
         return Ok(());
     }
-    let loaded = migrations::read(schema)?;
+    let loaded = migrations::read(schema).map_err(|error| error.to_string())?;
     for warning in loaded.describe_warnings(progress::is_verbose()) {
         stderr::warn_once(&warning);
     }

@@ -35,15 +35,27 @@ pub(crate) struct Statement {
     pub(crate) data: Option<String>,
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("{file}:{line}: the psql command \\{name} is not supported")]
+pub(crate) struct UnsupportedCommand {
+    file: String,
+    line: usize,
+    name: String,
+}
+
 impl SqlScript {
-    pub(crate) fn parse(file: &str, text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(file: &str, text: &str) -> Result<Self, UnsupportedCommand> {
         let statements = restore::adapt(split(file, text, 1)?, restore::is_dump(text));
         Ok(Self { file: file.to_owned(), statements, is_optional: false })
     }
 }
 
 /// Splits the part of a file that starts at `first_line`.
-pub(super) fn split(file: &str, text: &str, first_line: usize) -> Result<Vec<Statement>, String> {
+pub(super) fn split(
+    file: &str,
+    text: &str,
+    first_line: usize,
+) -> Result<Vec<Statement>, UnsupportedCommand> {
     let mut statements = Vec::new();
     let mut rest = text.trim_start_matches('\u{feff}');
     let mut line = first_line;
@@ -53,7 +65,7 @@ pub(super) fn split(file: &str, text: &str, first_line: usize) -> Result<Vec<Sta
             let harmless = ["restrict", "unrestrict", "c", "connect", "echo", "set", "encoding"];
             let name = command.split_whitespace().next().unwrap_or_default();
             if !harmless.contains(&name) {
-                return Err(format!("{file}:{line}: the psql command \\{name} is not supported"));
+                return Err(UnsupportedCommand { file: file.into(), line, name: name.into() });
             }
         } else if !lexeme.is_space_or_comment() && token != ";" {
             length = statement_length(rest);
@@ -167,7 +179,7 @@ mod tests {
             statements.iter().map(|statement| (statement.line, statement.sql.trim())).collect();
         assert_eq!(actual, (3..).zip(kept).chain([(9, "SELECT 2")]).collect::<Vec<_>>());
         assert_eq!(statements[3].data.as_deref(), Some("1\t';\n"));
-        assert!(SqlScript::parse("f", "\n\\i other.sql").is_err_and(|e| e.starts_with("f:2:")));
+        assert!(SqlScript::parse("f", "\n\\i other.sql").is_err_and(|e| e.line == 2));
     }
 
     #[test]

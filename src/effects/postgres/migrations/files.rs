@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use super::pattern;
+use super::{Problem, pattern};
 use crate::names::encoding::decode;
 
 const MAX_FOLDER_DEPTH: usize = 8;
@@ -18,6 +18,7 @@ const TAR_MAGIC_OFFSET: usize = 257;
 /// The encodings of `pg_dump` that `decode` reads correctly.
 const DECODED_ENCODINGS: [&str; 4] = ["UTF8", "SQL_ASCII", "LATIN1", "WIN1252"];
 
+#[derive(Default)]
 pub(super) struct Folder {
     pub(super) root: PathBuf,
     /// Whether the user named one file in `root`.
@@ -26,7 +27,7 @@ pub(super) struct Folder {
     pub(super) sql_files: Vec<SqlFile>,
     pub(super) other_paths: Vec<String>,
     /// The error for each compressed file that cannot be read.
-    pub(super) read_errors: Vec<String>,
+    pub(super) read_errors: Vec<Problem>,
 }
 
 pub(super) struct SqlFile {
@@ -36,7 +37,7 @@ pub(super) struct SqlFile {
 }
 
 impl Folder {
-    pub(super) fn read(path: &Path) -> Result<Self, String> {
+    pub(super) fn read(path: &Path) -> Result<Self, Problem> {
         if !path.is_dir() {
             let text = read_text(path, MAX_BYTES)?;
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -44,40 +45,34 @@ impl Folder {
                 root: path.parent().unwrap_or(path).to_owned(),
                 is_single_file: true,
                 sql_files: vec![SqlFile { path: name, text }],
-                other_paths: Vec::new(),
-                read_errors: Vec::new(),
+                ..Self::default()
             });
         }
         if path.join("toc.dat").is_file() {
-            return Err(archive_error("directory", path));
+            return Err(Problem::Archive { format: "directory", path: path.display().to_string() });
         }
         let mut paths = Vec::new();
-        list_files(path, "", &mut paths).map_err(|e| e.to_string())?;
+        list_files(path, "", &mut paths)?;
         paths.sort();
         let (sql_paths, other_paths): (Vec<String>, Vec<String>) =
             paths.into_iter().partition(|name| pattern(SQL_FILE).is_match(name));
-        let mut sql_files = Vec::new();
+        let mut folder = Self { root: path.to_owned(), other_paths, ..Self::default() };
         let mut bytes_left = MAX_BYTES;
-        let mut read_errors = Vec::new();
         let has_uncompressed = sql_paths.iter().any(|name| !is_compressed(name));
         for name in sql_paths {
-            match read_text(&path.join(&name), bytes_left).map_err(|e| format!("{name}: {e}")) {
+            match read_text(&path.join(&name), bytes_left).map_err(|e| e.in_file(&name)) {
                 Ok(text) => {
                     bytes_left = bytes_left.saturating_sub(text.len());
-                    sql_files.push(SqlFile { path: name, text });
+                    folder.sql_files.push(SqlFile { path: name, text });
                 }
                 // It may be a backup beside the schema.
-                Err(error) if has_uncompressed && is_compressed(&name) => read_errors.push(error),
+                Err(error) if has_uncompressed && is_compressed(&name) => {
+                    folder.read_errors.push(error)
+                }
                 Err(error) => return Err(error),
             }
         }
-        Ok(Self {
-            root: path.to_owned(),
-            is_single_file: false,
-            sql_files,
-            other_paths,
-            read_errors,
-        })
+        Ok(folder)
     }
 
     pub(super) fn find(&self, path: &str) -> Option<&SqlFile> {
@@ -85,8 +80,8 @@ impl Folder {
     }
 
     /// The text of a manifest or configuration file.
-    pub(super) fn read_other(&self, path: &str) -> Result<String, String> {
-        read_text(&self.root.join(path), MAX_BYTES).map_err(|e| format!("{path}: {e}"))
+    pub(super) fn read_other(&self, path: &str) -> Result<String, Problem> {
+        read_text(&self.root.join(path), MAX_BYTES).map_err(|e| e.in_file(path))
     }
 
     /// The start of a file, which is empty if the file cannot be read.
@@ -152,31 +147,24 @@ fn list_files(root: &Path, prefix: &str, paths: &mut Vec<String>) -> io::Result<
     Ok(())
 }
 
-pub(super) fn read_text(path: &Path, max_bytes: usize) -> Result<String, String> {
+pub(super) fn read_text(path: &Path, max_bytes: usize) -> Result<String, Problem> {
     let mut stored = Vec::new();
-    let read = File::open(path).and_then(|file| append(file, &mut stored, max_bytes));
-    read.map_err(|e| e.to_string())?;
-    let decompressed =
-        decompress(&stored, max_bytes).map_err(|e| format!("cannot decompress it: {e}"))?;
+    append(File::open(path)?, &mut stored, max_bytes)?;
+    let decompressed = decompress(&stored, max_bytes).map_err(Problem::Decompression)?;
     let bytes = decompressed.as_deref().unwrap_or(&stored);
     if let Some(format) = archive_format(bytes) {
         return Err(match decompressed {
-            Some(_) => format!(
-                "it is a compressed pg_dump archive in {format} format; decompress it, then \
-                 convert it with `pg_restore --file schema.sql ARCHIVE`"
-            ),
-            None => archive_error(format, path),
+            Some(_) => Problem::CompressedArchive(format),
+            None => Problem::Archive { format, path: path.display().to_string() },
         });
     }
     if let Some(format) = unsupported_container(bytes) {
-        return Err(format!(
-            "it is {format}; extract it, or compress the SQL with gzip, zstd or lz4"
-        ));
+        return Err(Problem::UnsupportedContainer(format));
     }
     if let Some(encoding) = foreign_encoding(bytes) {
-        return Err(format!("its encoding is {encoding}; dump it with `pg_dump --encoding UTF8`"));
+        return Err(Problem::ForeignEncoding(encoding));
     }
-    decode(bytes)
+    decode(bytes).map_err(Problem::Undecodable)
 }
 
 fn append(reader: impl Read, bytes: &mut Vec<u8>, max_bytes: usize) -> io::Result<()> {
@@ -214,15 +202,6 @@ fn archive_format(bytes: &[u8]) -> Option<&'static str> {
     }
     // A tar file starts with the name of its first member.
     bytes.starts_with(b"toc.dat\0").then_some("tar")
-}
-
-fn archive_error(format: &str, path: &Path) -> String {
-    let path = path.to_string_lossy();
-    let argument = shlex::try_quote(&path).unwrap_or_default();
-    format!(
-        "it is a pg_dump archive in {format} format; convert it with \
-         `pg_restore --file schema.sql {argument}`"
-    )
 }
 
 fn unsupported_container(bytes: &[u8]) -> Option<&'static str> {

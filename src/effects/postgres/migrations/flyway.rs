@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::files::{Folder, SqlFile, file_name};
-use super::{Selection, order, pattern};
+use super::{Problem, Selection, order, pattern};
 
 const VERSIONED: &str = r"^([VBU])([0-9]+(?:[._][0-9]+)*)(?:__.*)?\.(?i:sql)$";
 const CONFIGURATION_FILES: [&str; 2] = ["flyway.conf", "flyway.toml"];
@@ -64,10 +64,7 @@ fn versioned_migrations(folder: &Folder) -> Selection<'_> {
     let baseline_version = baseline.as_ref().map(|(version, _)| version);
     for (version, file) in &undo {
         if !forward.contains_key(version) && Some(version) > baseline_version {
-            return Err(format!(
-                "{} undoes no migration: Flyway skips it, refinery runs it",
-                file.path
-            ));
+            return Err(Problem::UnmatchedUndo(file.path.clone()));
         }
     }
     forward.retain(|version, _| Some(version) > baseline_version);
@@ -75,7 +72,7 @@ fn versioned_migrations(folder: &Folder) -> Selection<'_> {
 }
 
 /// Subfolders are searched, but have no effect on the order.
-fn by_version<'a>(folder: &'a Folder, prefix: &str) -> Result<Versions<'a>, String> {
+fn by_version<'a>(folder: &'a Folder, prefix: &str) -> Result<Versions<'a>, Problem> {
     let mut versions = Versions::new();
     for file in &folder.sql_files {
         let captures = pattern(VERSIONED).captures(file.name());
@@ -86,7 +83,7 @@ fn by_version<'a>(folder: &'a Folder, prefix: &str) -> Result<Versions<'a>, Stri
             version.pop();
         }
         if let Some(other) = versions.insert(version, file) {
-            return Err(format!("{} and {} have the same version", other.path, file.path));
+            return Err(Problem::SameVersion(other.path.clone(), file.path.clone()));
         }
     }
     Ok(versions)
@@ -113,7 +110,7 @@ fn with_prefix<'a>(folder: &'a Folder, prefix: &str) -> Vec<&'a SqlFile> {
     files.into_iter().map(|(_, file)| file).collect()
 }
 
-pub(super) fn check_settings(folder: &Folder) -> Result<(), String> {
+pub(super) fn check_settings(folder: &Folder) -> Result<(), Problem> {
     for path in &folder.other_paths {
         if !path.ends_with(".sql.conf") && !CONFIGURATION_FILES.contains(&file_name(path)) {
             continue;
@@ -122,7 +119,7 @@ pub(super) fn check_settings(folder: &Folder) -> Result<(), String> {
         for setting in pattern(UNSUPPORTED_SETTING).captures_iter(&text) {
             let value = setting[2].trim_matches(|c: char| c.is_whitespace() || "[]\"'".contains(c));
             if !DEFAULT_VALUES.contains(&value) {
-                return Err(format!("{path} has the Flyway setting `{}`", &setting[1]));
+                return Err(Problem::FlywaySetting { path: path.clone(), name: setting[1].into() });
             }
         }
     }
@@ -130,7 +127,7 @@ pub(super) fn check_settings(folder: &Folder) -> Result<(), String> {
         let changes_session =
             pattern(SESSION_CALLBACK).is_match(file.name()) && file.text.contains("search_path");
         if changes_session || pattern(STATEMENT_CALLBACK).is_match(file.name()) {
-            return Err(format!("{} is a callback that needs Flyway's own connection", file.path));
+            return Err(Problem::FlywayCallback(file.path.clone()));
         }
     }
     Ok(())

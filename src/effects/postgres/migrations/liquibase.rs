@@ -1,7 +1,7 @@
 //! Reads Liquibase changelogs in formatted SQL, as `update` does without context or label filters.
 
 use super::files::{Folder, SqlFile};
-use super::{Selection, order, pattern};
+use super::{Problem, Selection, order, pattern};
 
 pub(super) const CHANGESET: &str = r"(?i)^--\s*changeset\s";
 /// A precondition that only halts the update passes in a working project, so it is accepted.
@@ -18,7 +18,7 @@ pub(super) fn select(folder: &Folder) -> Selection<'_> {
 }
 
 /// Empties the changesets that do not run, and replaces each `endDelimiter` with a semicolon.
-pub(super) fn rewrite(text: &str) -> Result<String, String> {
+pub(super) fn rewrite(text: &str) -> Result<String, Problem> {
     let mut sql = String::new();
     let mut is_applied = true;
     let mut delimiter = None;
@@ -56,12 +56,12 @@ fn runs_on_postgres(header: &str) -> bool {
 }
 
 /// Liquibase accepts any regular expression. Only the usual literal delimiters are supported.
-fn end_delimiter(header: &str) -> Result<Option<String>, String> {
+fn end_delimiter(header: &str) -> Result<Option<String>, Problem> {
     let delimiter = attribute(header, "enddelimiter").unwrap_or_default().trim_start_matches(r"\n");
     match delimiter {
         "" | ";" => Ok(None),
         _ if pattern("^(?:go|[/@#;]+)$").is_match(delimiter) => Ok(Some(delimiter.to_owned())),
-        _ => Err(format!("the Liquibase endDelimiter `{delimiter}` is not supported")),
+        _ => Err(Problem::EndDelimiter(delimiter.to_owned())),
     }
 }
 

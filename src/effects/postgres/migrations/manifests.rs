@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Deserialize;
 
 use super::files::{Folder, SqlFile, file_name, parent};
-use super::{Selection, order, pattern};
+use super::{Problem, Selection, order, pattern};
 
 pub(super) const GRAPHILE_HASH: &str = "^--! Hash: ";
 pub(super) const YOYO_HEADER: &str = r"^--\s*(?:depends|transactional)\s*:";
@@ -31,8 +31,7 @@ struct DrizzleEntry {
 /// Drizzle runs only the files in its journal.
 pub(super) fn drizzle(folder: &Folder) -> Selection<'_> {
     let (prefix, text) = read_manifest(folder, "meta/_journal.json")?;
-    let journal: DrizzleJournal =
-        serde_json::from_str(&text).map_err(|e| format!("Drizzle's journal is invalid: {e}"))?;
+    let journal: DrizzleJournal = serde_json::from_str(&text).map_err(Problem::InvalidJournal)?;
     let paths = journal.entries.iter().map(|entry| format!("{prefix}{}.sql", entry.tag));
     paths.map(|path| listed_file(folder, &path)).collect()
 }
@@ -44,13 +43,13 @@ pub(super) fn temporal(folder: &Folder) -> Selection<'_> {
         paths.filter(|path| pattern(TEMPORAL_MANIFEST).is_match(path)).collect();
     let schemas: BTreeSet<&str> = manifests.iter().copied().map(parent).map(parent).collect();
     if schemas.len() > 1 {
-        return Err(String::from("it has several Temporal schemas: pass the folder of one"));
+        return Err(Problem::SeveralTemporalSchemas);
     }
     manifests.sort_by_cached_key(|path| order::version(path));
     let mut files = Vec::new();
     for path in manifests {
         let manifest: TemporalManifest = serde_json::from_str(&folder.read_other(path)?)
-            .map_err(|e| format!("{path} is not a Temporal manifest: {e}"))?;
+            .map_err(|e| Problem::InvalidManifest(path.to_owned(), e))?;
         for name in manifest.files {
             files.push(listed_file(folder, &format!("{}/{name}", parent(path)))?);
         }
@@ -109,7 +108,7 @@ pub(super) fn atlas(folder: &Folder) -> Selection<'_> {
 /// yoyo always runs the first migration by name whose dependencies have run.
 pub(super) fn yoyo(folder: &Folder) -> Selection<'_> {
     if let Some(path) = folder.other_paths.iter().find(|path| is_python_migration(path)) {
-        return Err(format!("{path} is a migration in code, which only its tool can run"));
+        return Err(Problem::CodeMigration(path.clone()));
     }
     // Any name is allowed, so the directory is found by its typical files.
     let typical = order::in_one_directory(folder, |file| {
@@ -131,7 +130,7 @@ pub(super) fn yoyo(folder: &Folder) -> Selection<'_> {
     while !pending.is_empty() {
         let Some(next) = pending.iter().position(|file| dependencies(file).is_subset(&applied_ids))
         else {
-            return Err(format!("{} has a missing or cyclic dependency", pending[0].path));
+            return Err(Problem::UnmetDependency(pending[0].path.clone()));
         };
         let file = pending.remove(next);
         applied_ids.insert(file.name().trim_end_matches(".sql"));
@@ -154,15 +153,15 @@ fn dependencies(file: &SqlFile) -> BTreeSet<&str> {
 }
 
 /// The part of the manifest's path before `name`, and its text.
-fn read_manifest<'a>(folder: &'a Folder, name: &str) -> Result<(&'a str, String), String> {
+fn read_manifest<'a>(folder: &'a Folder, name: &str) -> Result<(&'a str, String), Problem> {
     let prefixes = folder.other_paths.iter().filter_map(|path| path.strip_suffix(name));
     let prefixes: Vec<&str> = prefixes.collect();
     let &[prefix] = prefixes.as_slice() else {
-        return Err(format!("it has more than one {name}: pass the folder of one project"));
+        return Err(Problem::SeveralManifests(name.to_owned()));
     };
     Ok((prefix, folder.read_other(&format!("{prefix}{name}"))?))
 }
 
-fn listed_file<'a>(folder: &'a Folder, path: &str) -> Result<&'a SqlFile, String> {
-    folder.find(path).ok_or_else(|| format!("the tool's plan lists {path}, which is missing"))
+fn listed_file<'a>(folder: &'a Folder, path: &str) -> Result<&'a SqlFile, Problem> {
+    folder.find(path).ok_or_else(|| Problem::MissingFile(path.to_owned()))
 }

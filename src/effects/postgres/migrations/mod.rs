@@ -3,6 +3,7 @@
 //! A folder is read by the rules of its migration tool. Each possible difference from that tool's
 //! result gets a warning, because a wrong schema would be reported as a bug of the service.
 
+pub(crate) mod error;
 mod extras;
 mod files;
 mod flyway;
@@ -25,9 +26,10 @@ use std::sync::{Mutex, PoisonError};
 
 use regex::Regex;
 
+use self::error::{Problem, SchemaError};
 use self::files::{Folder, SqlFile};
 use self::tools::Tool;
-use self::warning::{Fallback, MIGRATE_ADVICE, Warning};
+use self::warning::{Fallback, Warning};
 use super::restore;
 use super::sql_script::{self, SqlScript, Statement};
 use crate::checks::format_count;
@@ -44,7 +46,7 @@ const FORBIDS_TRANSACTION: &str =
     r"(?i)^(?:BEGIN|START|COMMIT|VACUUM|CALL|REINDEX)\b|\sINDEX\s+CONCURRENTLY\s";
 
 /// The files to apply, in order, or the reason why the tool's rules do not decide that.
-type Selection<'a> = Result<Vec<&'a SqlFile>, String>;
+type Selection<'a> = Result<Vec<&'a SqlFile>, Problem>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Schema {
@@ -71,7 +73,7 @@ pub(crate) fn paths_in<'a>(directory: &Path, list: &'a str) -> Vec<&'a str> {
 }
 
 /// Reads each path of a list by the rules of its own tool. It needs no server.
-pub(crate) fn read(list: &str) -> Result<Schema, String> {
+pub(crate) fn read(list: &str) -> Result<Schema, SchemaError> {
     let mut paths = paths_in(Path::new(""), list).into_iter();
     let mut schema = read_path(paths.next().unwrap_or(list))?;
     for path in paths {
@@ -83,25 +85,21 @@ pub(crate) fn read(list: &str) -> Result<Schema, String> {
 }
 
 /// Reads a file, or the forward migrations of a folder.
-fn read_path(path: &str) -> Result<Schema, String> {
-    let folder = Folder::read(Path::new(path)).map_err(|problem| read_error(path, &problem))?;
-    Schema::from_folder(path, &folder).map_err(|problem| refusal(path, &problem))
-}
-
-fn read_error(path: &str, problem: &str) -> String {
-    escape_controls(&format!("cannot read schema `{path}`: {problem}"))
-}
-
-fn refusal(path: &str, problem: &str) -> String {
-    read_error(path, &format!("{problem}; {MIGRATE_ADVICE}"))
+fn read_path(path: &str) -> Result<Schema, SchemaError> {
+    let folder = Folder::read(Path::new(path))
+        .map_err(|problem| SchemaError::Unreadable { path: path.to_owned(), problem })?;
+    Schema::from_folder(path, folder)
+        .map_err(|problem| SchemaError::Refused { path: path.to_owned(), problem })
 }
 
 impl Schema {
-    fn from_folder(path: &str, folder: &Folder) -> Result<Self, String> {
+    fn from_folder(path: &str, mut folder: Folder) -> Result<Self, Problem> {
+        let read_errors = std::mem::take(&mut folder.read_errors);
+        let folder = &folder;
         tools::require_sql(folder)?;
         let tool = tools::recognise(folder);
         let mut schema = Self { path: path.to_owned(), tool: tool.name, ..Self::default() };
-        schema.note_unsupported(tool, folder);
+        schema.note_unsupported(tool, folder, read_errors);
         let mut files = match select_migrations(tool, folder) {
             Ok(files) => files,
             Err(problem) => {
@@ -132,10 +130,10 @@ impl Schema {
         Ok(schema)
     }
 
-    fn note_unsupported(&mut self, tool: &Tool, folder: &Folder) {
+    fn note_unsupported(&mut self, tool: &Tool, folder: &Folder, read_errors: Vec<Problem>) {
         let other_formats =
             folder.other_paths.iter().filter_map(|path| tools::other_format(folder, path));
-        for problem in other_formats.chain(folder.read_errors.iter().cloned()) {
+        for problem in other_formats.chain(read_errors) {
             self.warnings.push(Fallback::LeaveOut.because(problem));
         }
         if let Err(problem) = (tool.check_settings)(folder) {
@@ -169,7 +167,7 @@ impl Schema {
         folder: &Folder,
         file: &SqlFile,
         is_optional: bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), Problem> {
         let mut statements = Vec::new();
         let mut warnings = Vec::new();
         for section in sections::up_sections(tool, file, &mut warnings)? {
@@ -240,7 +238,7 @@ fn select_migrations<'a>(tool: &Tool, folder: &'a Folder) -> Selection<'a> {
     }
     let files = (tool.select)(folder)?;
     if files.is_empty() {
-        return Err(format!("it has no forward migration ({})", tool.name));
+        return Err(Problem::NoForwardMigration { tool: tool.name });
     }
     if tool.is_generic {
         order::refuse_other_databases(&files)?;
@@ -272,7 +270,7 @@ fn check_placeholders(
     folder: &Folder,
     file: &SqlFile,
     statements: &[Statement],
-) -> Result<Option<Warning>, String> {
+) -> Result<Option<Warning>, Problem> {
     let mut warning = None;
     for Statement { line, sql, .. } in statements {
         let found = tool.placeholder.and_then(|source| pattern(source).captures(sql)?.get(1));
@@ -280,9 +278,9 @@ fn check_placeholders(
             && !flyway::disables_placeholders(folder, file)
         {
             let line = line + sql[..placeholder.start()].matches('\n').count();
-            let name = placeholder.as_str();
+            let name = placeholder.as_str().to_owned();
             let problem =
-                format!("{}:{line} has the {} placeholder `{name}`", file.path, tool.name);
+                Problem::Placeholder { path: file.path.clone(), line, tool: tool.name, name };
             if sql_script::is_code_at(sql, placeholder.start()) {
                 return Err(problem);
             }
@@ -292,7 +290,7 @@ fn check_placeholders(
         }
         // In SQL, a brace can occur only in quotes.
         if sql.contains('{') && sql_script::tokens(sql).any(|(token, _)| token == "{") {
-            return Err(format!("{}:{line} has a placeholder or template", file.path));
+            return Err(Problem::Template { path: file.path.clone(), line: *line });
         }
     }
     Ok(warning)

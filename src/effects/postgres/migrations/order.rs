@@ -6,7 +6,7 @@ use std::path::Path;
 use regex::Captures;
 
 use super::files::{Folder, SqlFile, file_name, is_compressed, parent};
-use super::{Selection, flyway, pattern};
+use super::{Problem, Selection, flyway, pattern};
 use crate::effects::postgres::sql_script::{split, without_literals};
 
 pub(super) const SQL_MIGRATE_COMMAND: &str = r"^--\s*\+migrate\s";
@@ -77,10 +77,11 @@ fn pop_version(file: &SqlFile) -> Vec<u128> {
 }
 
 /// For layouts without a known rule that selects the files of one database.
-pub(super) fn refuse_other_databases(files: &[&SqlFile]) -> Result<(), String> {
+pub(super) fn refuse_other_databases(files: &[&SqlFile]) -> Result<(), Problem> {
     for file in files {
         if let Some(captures) = pattern(OTHER_DATABASE).captures(file.name()) {
-            return Err(format!("{} may be for {}, not for PostgreSQL", file.path, &captures[1]));
+            let database = captures[1].to_owned();
+            return Err(Problem::OtherDatabase { path: file.path.clone(), database });
         }
     }
     Ok(())
@@ -93,7 +94,7 @@ pub(super) fn ebean(folder: &Folder) -> Selection<'_> {
         !pattern("^(?:[IR]__|[Vv]?[0-9])").is_match(file.name()) || is_undo(folder, file)
     };
     if let Some(file) = files.iter().find(is_unknown) {
-        return Err(format!("{} is not named like an Ebean migration", file.path));
+        return Err(Problem::NotEbeanName(file.path.clone()));
     }
     files.sort_by_cached_key(|file| {
         (!file.name().starts_with("I__"), file.name().starts_with("R__"), version(file.name()))
@@ -104,7 +105,7 @@ pub(super) fn ebean(folder: &Folder) -> Selection<'_> {
 fn with_unique_versions(files: Vec<&SqlFile>) -> Selection<'_> {
     for pair in files.windows(2) {
         if version(&pair[0].path) == version(&pair[1].path) {
-            return Err(format!("{} and {} have the same version", pair[0].path, pair[1].path));
+            return Err(Problem::SameVersion(pair[0].path.clone(), pair[1].path.clone()));
         }
     }
     Ok(files)
@@ -156,10 +157,7 @@ pub(super) fn plain(folder: &Folder) -> Selection<'_> {
     for file in files.iter().filter(|file| pattern(UNDO_WORD).is_match(file.name())) {
         let is_twin = |other: &&&SqlFile| other.path != file.path && has_same_version(file, other);
         if let Some(other) = files.iter().find(is_twin) {
-            return Err(format!(
-                "{} may undo {}, which has the same version",
-                file.path, other.path
-            ));
+            return Err(Problem::PossibleUndo(file.path.clone(), other.path.clone()));
         }
     }
     refuse_unknown_order(&files)?;
@@ -257,7 +255,7 @@ fn keep_topmost(mut files: Vec<&SqlFile>, location: fn(&SqlFile) -> &str) -> Sel
     let locations: BTreeSet<&str> = files.iter().copied().map(location).collect();
     let top = locations.first().copied().unwrap_or_default();
     if let Some(other) = locations.iter().find(|other| !Path::new(other).starts_with(top)) {
-        return Err(format!("both {top} and {other} have migrations: pass one of those folders"));
+        return Err(Problem::SeveralFolders(top.to_owned(), (*other).to_owned()));
     }
     files.retain(|file| location(file) == top);
     Ok(files)
@@ -275,8 +273,7 @@ pub(super) fn sort_as_text(mut files: Vec<&SqlFile>, key: fn(&SqlFile) -> String
     files.sort_by_cached_key(|file| key(file));
     for pair in files.windows(2) {
         if pad_numbers(&key(pair[0])) > pad_numbers(&key(pair[1])) {
-            let (first, second) = (&pair[0].path, &pair[1].path);
-            return Err(format!("{first} comes before {second} by name, but after it by number"));
+            return Err(Problem::AmbiguousOrder(pair[0].path.clone(), pair[1].path.clone()));
         }
     }
     Ok(files)
@@ -284,7 +281,7 @@ pub(super) fn sort_as_text(mut files: Vec<&SqlFile>, key: fn(&SqlFile) -> String
 
 /// A file outside the numbered series has no certain place. It is accepted only if it just adds to
 /// the files before it.
-pub(super) fn refuse_unknown_order(files: &[&SqlFile]) -> Result<(), String> {
+pub(super) fn refuse_unknown_order(files: &[&SqlFile]) -> Result<(), Problem> {
     let Some(first) = files.first() else { return Ok(()) };
     let has_no_place = |file: &SqlFile| series(file).is_none() || series(file) != series(first);
     if !files[1..].iter().any(|file| has_no_place(file)) {
@@ -294,13 +291,12 @@ pub(super) fn refuse_unknown_order(files: &[&SqlFile]) -> Result<(), String> {
     for (index, file) in files.iter().enumerate() {
         let statements = code(file)?;
         if index > 0 && has_no_place(file) {
-            let unknown =
-                format!("the layout is unknown: {} is not in a numbered series", file.path);
+            let path = file.path.clone();
             if let Some(table) = created_tables(&statements).intersection(&earlier_tables).next() {
-                return Err(format!("{unknown}, and creates `{table}` after another file uses it"));
+                return Err(Problem::UnnumberedCreation { path, table: table.clone() });
             }
             if ends_with_drop(&statements) {
-                return Err(format!("{unknown}, and drops objects"));
+                return Err(Problem::UnnumberedDrop(path));
             }
         }
         earlier_tables.extend(used_tables(&statements));
@@ -309,7 +305,7 @@ pub(super) fn refuse_unknown_order(files: &[&SqlFile]) -> Result<(), String> {
 }
 
 /// The statements of a file, without literals.
-fn code(file: &SqlFile) -> Result<Vec<String>, String> {
+fn code(file: &SqlFile) -> Result<Vec<String>, Problem> {
     let statements = split(&file.path, &file.text, 1)?;
     Ok(statements.iter().map(|statement| without_literals(&statement.sql)).collect())
 }

@@ -1,9 +1,9 @@
 //! Finds the up sections of a migration file, and splits them into statements.
 
 use super::files::{SqlFile, comments};
-use super::pattern;
 use super::tools::Tool;
 use super::warning::{Fallback, Warning};
+use super::{Problem, pattern};
 use crate::effects::postgres::sql_script::{Statement, split};
 
 /// A comment that some tool may take as the start of a down section: a few words, one of which
@@ -37,15 +37,15 @@ pub(super) fn up_sections(
     tool: &Tool,
     file: &SqlFile,
     warnings: &mut Vec<Warning>,
-) -> Result<Vec<Vec<Statement>>, String> {
+) -> Result<Vec<Vec<Statement>>, Problem> {
     let path = &file.path;
     let rewritten = tool.rewrite.map(|rewrite| rewrite(&file.text)).transpose();
-    let rewritten = rewritten.map_err(|problem| format!("{path}: {problem}"))?;
+    let rewritten = rewritten.map_err(|problem| problem.in_file(path))?;
     let text = rewritten.as_deref().unwrap_or(&file.text);
     for (line, comment) in comments(text) {
         if let Some(directive) = tool.unsupported.and_then(|source| pattern(source).find(comment)) {
-            let directive = directive.as_str();
-            let problem = format!("{path}:{line} has the {} directive `{directive}`", tool.name);
+            let name = directive.as_str().to_owned();
+            let problem = Problem::Directive { path: path.clone(), line, tool: tool.name, name };
             warnings.push(Fallback::ApplyAsWritten.because(problem));
         }
     }
@@ -60,12 +60,12 @@ pub(super) fn up_sections(
         let Some(line) = statements.first().map(|statement| statement.line) else { continue };
         // Depending on the tool, such statements run, are ignored or are an error.
         if kind == Kind::Down {
-            let problem = format!("{path}:{line} is in a down section, but there is no up section");
+            let problem = Problem::NoUpSection { path: path.clone(), line };
             warnings.push(Fallback::LeaveOut.because(problem));
             continue;
         }
         if kind == Kind::Leading && has_up_marker {
-            let problem = format!("{path}:{line} comes before the first {} section", tool.name);
+            let problem = Problem::BeforeFirstSection { path: path.clone(), line, tool: tool.name };
             warnings.push(Fallback::ApplyAsWritten.because(problem));
         }
         if tool.is_generic {
@@ -111,7 +111,7 @@ fn check_down_markers(
     text: &str,
     first_line: usize,
     statements: &[Statement],
-) -> Result<Vec<Warning>, String> {
+) -> Result<Vec<Warning>, Problem> {
     let lines = || text.lines().map(str::trim);
     let has_up_twin = |marker: &str| {
         let twin = marker.to_ascii_lowercase().replace("down", "up");
@@ -129,7 +129,7 @@ fn check_down_markers(
         let next = after.iter().find(|statement| !pattern(PREPARES).is_match(&statement.sql));
         let undoes = next.is_some_and(|statement| pattern(UNDOES).is_match(&statement.sql));
         if (undoes && !before.is_empty()) || has_up_twin(marker) {
-            let problem = format!("{path}:{line} may start the down section of an unknown tool");
+            let problem = Problem::PossibleDownSection { path: path.to_owned(), line };
             let is_prose =
                 pattern(PROSE).is_match(marker) && !pattern(NAMES_SECTION).is_match(marker);
             if !is_prose || has_up_twin(marker) {

@@ -10,7 +10,7 @@ pub(super) type Files<'a> = &'a [(&'a str, &'a str)];
 pub(super) const TABLE: &str = "CREATE TABLE t (id int);";
 pub(super) const DROP: &str = "DROP INDEX once;";
 
-pub(super) fn read_folder(files: Files<'_>) -> Result<Schema, String> {
+pub(super) fn read_folder(files: Files<'_>) -> Result<Schema, SchemaError> {
     let folder = tempfile::tempdir().expect("a folder");
     for (name, text) in files {
         let path = folder.path().join(name);
@@ -20,7 +20,7 @@ pub(super) fn read_folder(files: Files<'_>) -> Result<Schema, String> {
     read(&folder.path().to_string_lossy())
 }
 
-fn read_file(name: &str, bytes: &[u8]) -> Result<Schema, String> {
+fn read_file(name: &str, bytes: &[u8]) -> Result<Schema, SchemaError> {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join(name);
     fs::write(&path, bytes).expect("a file");
@@ -39,18 +39,19 @@ pub(super) fn statements(schema: &Schema) -> Vec<&str> {
 }
 
 /// Turns a warning that the result may differ from the tool's into an error.
-fn require_exact(schema: Schema) -> Result<Schema, String> {
-    for warning in &schema.warnings {
+fn require_exact(mut schema: Schema) -> Result<Schema, SchemaError> {
+    for warning in std::mem::take(&mut schema.warnings) {
         if let Warning::Inexact { problem, .. } = warning {
-            return Err(refusal(&schema.path, problem));
+            return Err(SchemaError::Refused { path: schema.path, problem });
         }
+        schema.warnings.push(warning);
     }
     Ok(schema)
 }
 
 /// `warning_tests` has the folders that `read` accepts nonetheless.
 fn assert_refused(files: Files<'_>, expected: &str) {
-    let error = read_folder(files).and_then(require_exact).expect_err(expected);
+    let error = read_folder(files).and_then(require_exact).expect_err(expected).to_string();
     assert!(error.contains(expected) && error.contains("--migrate"), "{error}");
 }
 
@@ -68,7 +69,7 @@ fn the_paths_of_a_list_are_applied_in_its_order() {
     assert_eq!(Vec::from_iter(commands), ["CREATE", "INSERT"]);
     assert!(schema.describe(false).contains(&String::from("  apply seed.sql")));
 
-    let error = read(&format!("{tables},gone.sql")).expect_err("a missing file");
+    let error = read(&format!("{tables},gone.sql")).expect_err("a missing file").to_string();
     assert!(error.starts_with("cannot read schema `gone.sql`"), "{error}");
     assert_eq!(read(&file("a,b.sql", TABLE)).expect("one file").applied, ["a,b.sql"]);
 }
@@ -218,7 +219,9 @@ fn migrations_that_are_not_sql_are_refused() {
     }
     assert_refused(&[("root.yaml", "databaseChangeLog:"), ("1.sql", "")], "Liquibase changelog");
     assert_refused(&[("README.md", "")], "has no .sql files");
-    assert!(read_file("root.xml", b"<a/>").is_err_and(|error| error.contains("--migrate")));
+    assert!(
+        read_file("root.xml", b"<a/>").is_err_and(|error| error.to_string().contains("--migrate"))
+    );
 }
 
 #[test]
@@ -389,7 +392,7 @@ fn decompression_stops_at_the_limit() {
     for bytes in compressed(&[b' '; 10_001]) {
         fs::write(file.path(), bytes).expect("written");
         assert!(files::read_text(file.path(), 10_001).is_ok());
-        let error = files::read_text(file.path(), 10_000).expect_err("too large");
+        let error = files::read_text(file.path(), 10_000).expect_err("too large").to_string();
         assert!(error.contains("larger than 256 MiB"), "{error}");
     }
 }
@@ -403,9 +406,9 @@ fn archives_are_named_with_the_command_that_converts_them() {
         (read_file("dump", &gzipped_tar), "tar format; decompress it"),
         (read_folder(&[("toc.dat", "PGDMP")]), "directory format"),
     ] {
-        let error = result.expect_err(expected);
+        let error = result.expect_err(expected).to_string();
         assert!(error.contains(expected) && error.contains("pg_restore --file"), "{error}");
     }
     let cyrillic = read_file("dump.sql", b"SET client_encoding = 'WIN1251';\nSELECT '\xe4';");
-    assert!(cyrillic.is_err_and(|error| error.contains("--encoding UTF8")));
+    assert!(cyrillic.is_err_and(|error| error.to_string().contains("--encoding UTF8")));
 }

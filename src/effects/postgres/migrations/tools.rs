@@ -1,10 +1,10 @@
 //! The table of migration tools: how to recognise each, and how it reads its files.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::files::{Folder, comments, file_name, parent};
 use super::history_tables::{self, HistoryTable};
-use super::{Selection, flyway, liquibase, manifests, order, pattern};
+use super::{Problem, Selection, flyway, liquibase, manifests, order, pattern};
 use crate::effects::postgres::restore;
 
 /// The name of a migration that is a program or a template.
@@ -17,8 +17,8 @@ const DOLLAR_PLACEHOLDER: &str = r"(\$\{[^}\n]{0,60}\}?)";
 const GO_TEMPLATE: &str = r"(\{\{[^}\n]{0,60}\}*)";
 const MOJO_UP: &str = r"(?i)^--\s*([0-9]+)\s*up";
 
-type Rewrite = fn(&str) -> Result<String, String>;
-type SettingsCheck = fn(&Folder) -> Result<(), String>;
+type Rewrite = fn(&str) -> Result<String, Problem>;
+type SettingsCheck = fn(&Folder) -> Result<(), Problem>;
 
 /// The optional texts are regular expressions. Those for comments match a whole, trimmed line.
 pub(super) struct Tool {
@@ -271,44 +271,41 @@ pub(super) fn recognise(folder: &Folder) -> &'static Tool {
 }
 
 /// Describes a file that is a migration, but not a `.sql` file.
-pub(super) fn other_format(folder: &Folder, path: &str) -> Option<String> {
+pub(super) fn other_format(folder: &Folder, path: &str) -> Option<Problem> {
     let name = file_name(path);
     if pattern(CODE_MIGRATION).is_match(name) && !is_sql_wrapper(folder, path) {
-        return Some(format!("{path} is a migration in code, which only its tool can run"));
+        return Some(Problem::CodeMigration(path.to_owned()));
     }
     if pattern(OTHER_SQL_MIGRATION).is_match(name) {
-        return Some(format!("{path} looks like a migration, but is not a .sql file"));
+        return Some(Problem::OtherExtension(path.to_owned()));
     }
     if pattern(r"\.(?:xml|ya?ml|json)$").is_match(name)
         && folder.read_head(path).contains("databaseChangeLog")
     {
-        let advice = subfolder_advice(folder, path).unwrap_or_default();
-        return Some(format!("{path} is a Liquibase changelog in XML, YAML or JSON{advice}"));
+        return Some(match sql_subfolder(folder, path) {
+            Some(subfolder) => Problem::ChangelogBesideSql { path: path.to_owned(), subfolder },
+            None => Problem::Changelog(path.to_owned()),
+        });
     }
     None
 }
 
-pub(super) fn require_sql(folder: &Folder) -> Result<(), String> {
+pub(super) fn require_sql(folder: &Folder) -> Result<(), Problem> {
     match folder.sql_files.as_slice() {
         [] => {
             let problem = folder.other_paths.iter().find_map(|path| other_format(folder, path));
-            Err(problem.unwrap_or_else(|| String::from("the folder has no .sql files")))
+            Err(problem.unwrap_or(Problem::NoSqlFiles))
         }
         [file] if folder.is_single_file && is_not_sql(file.name()) => {
             let is_changelog = file.text.contains("databaseChangeLog");
-            let advice = if is_changelog {
-                " (if it only includes SQL files, pass their folder)"
-            } else {
-                ""
-            };
-            Err(format!("it is code or a changelog, not SQL{advice}"))
+            Err(if is_changelog { Problem::OnlyChangelog } else { Problem::NotSql })
         }
         _ => Ok(()),
     }
 }
 
-/// Names the subfolder that has all SQL files, unless it also has the changelog.
-fn subfolder_advice(folder: &Folder, changelog: &str) -> Option<String> {
+/// The subfolder that has all SQL files, unless it also has the changelog.
+fn sql_subfolder(folder: &Folder, changelog: &str) -> Option<PathBuf> {
     let mut directory = folder.sql_files.first()?.directory();
     for file in &folder.sql_files {
         while !Path::new(&file.path).starts_with(directory) {
@@ -318,12 +315,7 @@ fn subfolder_advice(folder: &Folder, changelog: &str) -> Option<String> {
     if Path::new(changelog).starts_with(directory) {
         return None;
     }
-    let subfolder = folder.root.join(directory);
-    Some(format!(
-        " (if it only includes the SQL files of `{}`, in the order of their names, \
-         pass that folder)",
-        subfolder.display()
-    ))
+    Some(folder.root.join(directory))
 }
 
 fn is_not_sql(name: &str) -> bool {
@@ -338,23 +330,23 @@ fn is_sql_wrapper(folder: &Folder, path: &str) -> bool {
 }
 
 /// In Play, `;;` is a semicolon that does not end the statement, and `#` starts a comment.
-fn rewrite_play(text: &str) -> Result<String, String> {
+fn rewrite_play(text: &str) -> Result<String, Problem> {
     Ok(pattern(r"(?m)^#(\s|--|$)").replace_all(text, "--${1}").replace(";;", ";"))
 }
 
 /// The first migration of every MyBatis project creates this table, here with its default name.
-fn rewrite_mybatis(text: &str) -> Result<String, String> {
+fn rewrite_mybatis(text: &str) -> Result<String, Problem> {
     Ok(text.replace("${changelog}", "CHANGELOG"))
 }
 
 /// Mojolicious runs up sections by version, from 1. ackproof runs them in the order of the file.
-fn check_mojo_order(text: &str) -> Result<String, String> {
+fn check_mojo_order(text: &str) -> Result<String, Problem> {
     let mut previous: u128 = 1;
     for (line, comment) in comments(text) {
         let Some(captures) = pattern(MOJO_UP).captures(comment) else { continue };
         let version: u128 = captures[1].parse().unwrap_or(0);
         if version < previous {
-            return Err(format!("the up section on line {line} is not in version order"));
+            return Err(Problem::SectionOrder { line });
         }
         previous = version;
     }

@@ -1,15 +1,15 @@
 //! The ways in which an applied schema can differ from its folder, or from its tool's result.
 
-use super::MAX_LISTED_SKIPS;
+use super::{MAX_LISTED_SKIPS, Problem};
 
 pub(super) const MIGRATE_ADVICE: &str =
     "create the tables with `--migrate COMMAND` (`migrate` in a suite)";
 
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, thiserror::Error)]
 pub(super) enum Warning {
     /// The tool's result cannot be reproduced with certainty.
     #[error("{problem}; {fallback}. If that is wrong, {}", MIGRATE_ADVICE)]
-    Inexact { problem: String, fallback: Fallback },
+    Inexact { problem: Problem, fallback: Fallback },
     #[error("applied besides the migrations: {}", format_paths(.paths))]
     Added { paths: Vec<String> },
     #[error("{place} uses the {kind} `{name}`, which no file creates; it is added if possible")]
@@ -29,7 +29,7 @@ pub(super) enum Fallback {
 }
 
 impl Fallback {
-    pub(super) fn because(self, problem: String) -> Warning {
+    pub(super) fn because(self, problem: Problem) -> Warning {
         Warning::Inexact { problem, fallback: self }
     }
 }

@@ -123,7 +123,7 @@ fn sql_that_cannot_run_or_undoes_the_schema_is_refused() {
         (&[("1.sql", "SELECT 1;\n-- Undo this migration\nDROP TABLE t;")], "down section"),
     ];
     for (files, expected) in cases {
-        let error = read_folder(files).expect_err(expected);
+        let error = read_folder(files).expect_err(expected).to_string();
         assert!(error.contains(expected), "{error}");
     }
 }
