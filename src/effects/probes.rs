@@ -49,9 +49,16 @@ pub(crate) enum CommandError {
     /// It exited with an error, which need not last.
     #[error("{0}")]
     Failed(String),
-    /// It cannot start, hangs or prints something else than rows.
+    /// It cannot start, hangs or cannot be read.
     #[error("{0}")]
     Unusable(String),
+    #[error("printed more than {} rows: print only the effects", MAX_ROWS)]
+    TooManyRows,
+    #[error(
+        "printed something else than a JSON object in line {line}: print one object on each line, \
+         and other text on stderr"
+    )]
+    NotAnObject { line: usize },
 }
 
 pub(crate) struct ProbedStores<'a> {
@@ -158,14 +165,14 @@ impl<'a> ProbedStores<'a> {
 
     async fn read_once(&self, probe: &Probe<'_>, check: &StateSpec) -> Result<Table, CommandError> {
         let output = self.commands.run_store_command(probe.worker, probe.command).await?;
-        let mut table = parse_table(probe.name, &output, check).map_err(CommandError::Unusable)?;
+        let mut table = parse_table(probe.name, &output, check)?;
         table.aliases.extend(containers_in(probe.command).into_iter().map(store_alias));
         Ok(table)
     }
 }
 
 /// The error does not quote the output, which is the user's data.
-fn parse_table(name: &str, output: &[u8], check: &StateSpec) -> Result<Table, String> {
+fn parse_table(name: &str, output: &[u8], check: &StateSpec) -> Result<Table, CommandError> {
     let mut columns = BTreeSet::new();
     let mut parsed = Vec::new();
     for (index, line) in output.split(|byte| *byte == b'\n').enumerate() {
@@ -173,14 +180,10 @@ fn parse_table(name: &str, output: &[u8], check: &StateSpec) -> Result<Table, St
             continue;
         }
         if parsed.len() == MAX_ROWS {
-            return Err(format!("printed more than {MAX_ROWS} rows: print only the effects"));
+            return Err(CommandError::TooManyRows);
         }
         let Some(Value::Object(fields)) = parse_exactly(line) else {
-            return Err(format!(
-                "printed something else than a JSON object in line {}: print one object on each \
-                 line, and other text on stderr",
-                index + 1
-            ));
+            return Err(CommandError::NotAnObject { line: index + 1 });
         };
         let row = rows::from_fields(check, fields);
         let outermost = row.values.keys().filter_map(|path| path.split('.').next());
@@ -218,7 +221,7 @@ fn guess_key(parsed: &[Row], columns: &BTreeSet<String>) -> Option<String> {
 mod tests {
     use super::*;
 
-    fn parse(output: &str) -> Result<Table, String> {
+    fn parse(output: &str) -> Result<Table, CommandError> {
         parse_table("totals", output.as_bytes(), &StateSpec::default())
     }
 
@@ -243,7 +246,7 @@ mod tests {
     #[test]
     fn any_other_line_is_an_error_that_does_not_quote_it() {
         for line in ["PRIVATE", "\"PRIVATE\"", "[{}]", "{\"PRIVATE\":", "{} {}", "7"] {
-            let error = parse(&format!("{{}}\n{line}\n")).expect_err(line);
+            let error = parse(&format!("{{}}\n{line}\n")).expect_err(line).to_string();
             assert!(error.contains("in line 2") && !error.contains("PRIVATE"), "{error}");
         }
     }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::export::Format;
 use super::export::error::ExportError;
+use super::export::event_id::MissingId;
 use super::{MAX_FILE_BYTES, MAX_MESSAGE_BYTES};
 
 #[derive(Debug, thiserror::Error)]
@@ -26,7 +27,7 @@ pub(crate) enum MessageError {
     #[error("message {number} is binary, and {problem}")]
     Undecodable { number: usize, problem: String },
     #[error("read as {}, {problem}", .format.description())]
-    MissingId { format: Format, problem: String },
+    MissingId { format: Format, problem: MissingId },
     #[error(
         "--message has no event id placeholder: add {{event}}, {{integer}} or {{uuid}} to it, to \
          --key or to a --header"

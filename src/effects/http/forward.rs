@@ -18,38 +18,58 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 const CONNECTION_HEADERS: [&str; 7] =
     ["connection", "keep-alive", "transfer-encoding", "te", "upgrade", "http2-settings", "expect"];
 
-pub(super) async fn send(mock_url: &str, request: &Request<Bytes>) -> Result<FullResponse, String> {
-    let response = tokio::time::timeout(RESPONSE_TIMEOUT, exchange(mock_url, request)).await;
-    response.map_err(|_| format!("no response within {} s", RESPONSE_TIMEOUT.as_secs()))?
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ForwardError {
+    #[error("no response within {} s", RESPONSE_TIMEOUT.as_secs())]
+    Timeout(#[from] tokio::time::error::Elapsed),
+    #[error(transparent)]
+    Url(#[from] hyper::http::uri::InvalidUri),
+    #[error(transparent)]
+    Host(#[from] hyper::header::InvalidHeaderValue),
+    #[error(transparent)]
+    Connect(#[from] std::io::Error),
+    #[error(transparent)]
+    Http(#[from] hyper::Error),
+    #[error("{0}")]
+    Body(Box<dyn std::error::Error + Send + Sync>),
 }
 
-async fn exchange(mock_url: &str, request: &Request<Bytes>) -> Result<FullResponse, String> {
-    let mock: Uri = mock_url.parse().map_err(describe)?;
+pub(super) async fn send(
+    mock_url: &str,
+    request: &Request<Bytes>,
+) -> Result<FullResponse, ForwardError> {
+    tokio::time::timeout(RESPONSE_TIMEOUT, exchange(mock_url, request)).await?
+}
+
+async fn exchange(mock_url: &str, request: &Request<Bytes>) -> Result<FullResponse, ForwardError> {
+    let mock: Uri = mock_url.parse()?;
     let host = mock.host().unwrap_or_default().trim_matches(['[', ']']);
     let port = mock.port_u16().unwrap_or(80);
     let forwarded = addressed_to(&mock, request)?;
-    let stream = TcpStream::connect((host, port)).await.map_err(describe)?;
-    let handshake = http1::handshake::<_, Full<Bytes>>(TokioIo::new(stream));
-    let (mut sender, connection) = handshake.await.map_err(describe)?;
+    let stream = TcpStream::connect((host, port)).await?;
+    let (mut sender, connection) = http1::handshake::<_, Full<Bytes>>(TokioIo::new(stream)).await?;
     // It ends when `sender` and the response are dropped.
     tokio::spawn(connection);
-    let (head, body) = sender.send_request(forwarded).await.map_err(describe)?.into_parts();
-    let body = Limited::new(body, MAX_BODY_BYTES).collect().await.map_err(describe)?;
+    let (head, body) = sender.send_request(forwarded).await?.into_parts();
+    let body = Limited::new(body, MAX_BODY_BYTES).collect().await.map_err(ForwardError::Body)?;
     let mut response = Response::new(Full::new(body.to_bytes()));
     *response.status_mut() = head.status;
     *response.headers_mut() = without_connection_headers(head.headers);
     Ok(response)
 }
 
-fn addressed_to(mock: &Uri, request: &Request<Bytes>) -> Result<Request<Full<Bytes>>, String> {
+fn addressed_to(
+    mock: &Uri,
+    request: &Request<Bytes>,
+) -> Result<Request<Full<Bytes>>, ForwardError> {
     let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
     let target = format!("{}{target}", mock.path().trim_end_matches('/'));
     let authority = mock.authority().map_or("", |authority| authority.as_str());
     let mut forwarded = Request::new(Full::new(request.body().clone()));
     *forwarded.method_mut() = request.method().clone();
-    *forwarded.uri_mut() = target.parse::<Uri>().map_err(describe)?;
+    *forwarded.uri_mut() = target.parse::<Uri>()?;
     *forwarded.headers_mut() = without_connection_headers(request.headers().clone());
-    forwarded.headers_mut().insert(HOST, HeaderValue::from_str(authority).map_err(describe)?);
+    forwarded.headers_mut().insert(HOST, HeaderValue::from_str(authority)?);
     Ok(forwarded)
 }
 
@@ -58,8 +78,4 @@ fn without_connection_headers(mut headers: HeaderMap) -> HeaderMap {
         headers.remove(name);
     }
     headers
-}
-
-fn describe(error: impl ToString) -> String {
-    error.to_string()
 }

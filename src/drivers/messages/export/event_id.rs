@@ -94,7 +94,14 @@ fn from_jq_path(path: &str) -> String {
     names.join(".")
 }
 
-fn missing_id_error(number: usize, locations: &[IdLocation]) -> String {
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("message {number} has no string or integer at --event-id {}", with_advice(.locations))]
+pub(crate) struct MissingId {
+    number: usize,
+    locations: Vec<IdLocation>,
+}
+
+fn with_advice(locations: &[IdLocation]) -> String {
     let given: Vec<String> = locations.iter().map(IdLocation::to_argument).collect();
     let corrected: Vec<String> =
         locations.iter().map(|location| location.corrected().to_argument()).collect();
@@ -106,10 +113,7 @@ fn missing_id_error(number: usize, locations: &[IdLocation]) -> String {
     } else {
         format!("write `{}` (dots separate names, and items count from 1)", corrected.join(","))
     };
-    format!(
-        "message {number} has no string or integer at --event-id `{}`: {advice}",
-        given.join(",")
-    )
+    format!("`{}`: {advice}", given.join(","))
 }
 
 /// The range of an integer field, or of a string field without its quotes.
@@ -182,13 +186,13 @@ struct IdGroup {
 pub(crate) fn replace_ids(
     messages: &mut Vec<Message>,
     locations: &[IdLocation],
-) -> Result<IdSummary, String> {
+) -> Result<IdSummary, MissingId> {
     let mut summary = IdSummary::default();
     let mut groups: BTreeMap<String, IdGroup> = BTreeMap::new();
     for (index, mut message) in std::mem::take(messages).into_iter().enumerate() {
         let id = locations.iter().find_map(|location| Some(location.find(&mut message)?.0));
         if id.is_none() && message.value != Content::Null {
-            return Err(missing_id_error(index + 1, locations));
+            return Err(MissingId { number: index + 1, locations: locations.to_vec() });
         }
         if let Some(id) = id.filter(|id| !has_event_id(id)) {
             let key_and_value = (message.key.clone(), message.value.clone());

@@ -126,7 +126,7 @@ fn a_missing_id_is_reported_with_the_right_syntax() {
     ] {
         let mut messages = messages(r#"{"id":1,"items":[{"id":2}]}"#, None);
         let locations = [argument.parse().expect("a location")];
-        let error = replace_ids(&mut messages, &locations).expect_err(argument);
+        let error = replace_ids(&mut messages, &locations).expect_err(argument).to_string();
         assert!(error.contains(expected), "{error}");
     }
 }
