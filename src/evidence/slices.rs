@@ -10,6 +10,7 @@ use rustc_hash::FxHashMap;
 use zstd::bulk::{Compressor, Decompressor};
 
 use super::event::{PlannedEvent, Record};
+use super::source::LoadError;
 use super::store::{
     BUFFER_BYTES, COMPRESSION_LEVEL, RawRecord, lines, raw_field, read_error, scan_records,
 };
@@ -98,18 +99,21 @@ impl Slice {
         Ok(())
     }
 
-    fn each_line(&self, mut visit: impl FnMut(&str) -> Result<(), String>) -> Result<(), String> {
-        let mut decompressor = Decompressor::new().map_err(|e| e.to_string())?;
+    fn each_line(
+        &self,
+        mut visit: impl FnMut(&str) -> Result<(), LoadError>,
+    ) -> Result<(), LoadError> {
+        let mut decompressor = Decompressor::new()?;
         for (chunk, length) in &self.chunks {
-            let bytes = decompressor.decompress(chunk, *length).map_err(|e| e.to_string())?;
-            let text = String::from_utf8(bytes).map_err(|e| e.to_string())?;
+            let bytes = decompressor.decompress(chunk, *length)?;
+            let text = String::from_utf8(bytes)?;
             lines(&text).try_for_each(&mut visit)?;
         }
         lines(&self.tail).try_for_each(visit)
     }
 
     /// The records of these events, and the ordinals of those that are planned.
-    fn records_of(&self, events: &BTreeSet<&str>) -> Result<(Vec<Record>, Vec<u32>), String> {
+    fn records_of(&self, events: &BTreeSet<&str>) -> Result<(Vec<Record>, Vec<u32>), LoadError> {
         let mut records = Vec::new();
         let mut ordinals = Vec::new();
         let mut all_ordinals = self.ordinals.iter().copied();
@@ -211,7 +215,7 @@ impl SlicedHistory {
     }
 
     /// Parses one slice, and merges the global records into it by sequence number.
-    fn load(&self, index: usize) -> Result<History, String> {
+    fn load(&self, index: usize) -> Result<History, LoadError> {
         let slice = &self.slices[index];
         let mut global = self.global.records().iter().peekable();
         let mut records: Vec<Record> = Vec::with_capacity(slice.line_count + global.len());
@@ -234,7 +238,7 @@ impl SlicedHistory {
     pub(super) fn map<T: Send>(
         &self,
         examine: impl Fn(&History) -> T + Sync,
-    ) -> Result<Vec<T>, String> {
+    ) -> Result<Vec<T>, LoadError> {
         let indexes: Vec<usize> = (0..self.slices.len()).collect();
         let groups = indexes.par_chunks(indexes.len().div_ceil(MAX_PARALLEL_SLICES));
         let examine_slice = |index: &usize| self.load(*index).map(|history| examine(&history));
@@ -244,7 +248,7 @@ impl SlicedHistory {
     }
 
     /// The global records and the records of these events.
-    pub(super) fn excerpt(&self, events: &BTreeSet<&str>) -> Result<History, String> {
+    pub(super) fn excerpt(&self, events: &BTreeSet<&str>) -> Result<History, LoadError> {
         let indexes: BTreeSet<usize> = events.iter().map(|event| self.slice_of(event)).collect();
         let parts: Vec<_> =
             indexes.into_par_iter().map(|index| self.slices[index].records_of(events)).collect();
@@ -263,9 +267,9 @@ impl SlicedHistory {
     }
 }
 
-fn parse_line(text: &str) -> Result<Record, String> {
+fn parse_line(text: &str) -> Result<Record, LoadError> {
     serde_json::from_str(text).map_err(|source| {
         let line = RawRecord::from_text(text).map_or(0, |line| line.seq as usize + 1);
-        HistoryError::Malformed { line, source }.to_string()
+        HistoryError::Malformed { line, source }.into()
     })
 }

@@ -4,12 +4,25 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use super::History;
 use super::slices::SlicedHistory;
 use super::store::{is_compressed, is_large};
+use super::{History, HistoryError};
 
 /// Maps a unit id to its history file, or to the reason why that file cannot be used.
 pub(crate) type HistoryFiles = BTreeMap<String, Result<PathBuf, String>>;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LoadError {
+    /// The released `judge` takes this reason as a string.
+    #[error("{0}")]
+    Unusable(String),
+    #[error(transparent)]
+    History(#[from] HistoryError),
+    #[error(transparent)]
+    Decompression(#[from] std::io::Error),
+    #[error(transparent)]
+    Encoding(#[from] std::string::FromUtf8Error),
+}
 
 /// The histories of a run.
 #[derive(Clone, Copy)]
@@ -20,15 +33,18 @@ pub(crate) enum HistorySource<'a> {
 
 impl<'a> HistorySource<'a> {
     /// Returns `None` for a unit that never ran.
-    pub(crate) fn load_whole(self, unit: &str) -> Option<Result<Cow<'a, History>, String>> {
-        Some(match self {
-            Self::Memory(histories) => {
-                histories.get(unit)?.as_ref().map(Cow::Borrowed).map_err(String::clone)
-            }
-            Self::Disk(files) => files.get(unit)?.clone().and_then(|path| {
-                History::read(&path).map(Cow::Owned).map_err(|error| error.to_string())
-            }),
-        })
+    pub(crate) fn load_whole(self, unit: &str) -> Option<Result<Cow<'a, History>, LoadError>> {
+        let reason = match self {
+            Self::Memory(histories) => match histories.get(unit)? {
+                Ok(history) => return Some(Ok(Cow::Borrowed(history))),
+                Err(reason) => reason,
+            },
+            Self::Disk(files) => match files.get(unit)? {
+                Ok(path) => return Some(History::read(path).map(Cow::Owned).map_err(Into::into)),
+                Err(reason) => reason,
+            },
+        };
+        Some(Err(LoadError::Unusable(reason.clone())))
     }
 
     pub(crate) fn unit_ids(self) -> Vec<&'a str> {
@@ -53,11 +69,11 @@ impl<'a> HistorySource<'a> {
         self,
         unit: &str,
         may_slice: bool,
-    ) -> Option<Result<LoadedHistory<'a>, String>> {
+    ) -> Option<Result<LoadedHistory<'a>, LoadError>> {
         match self.compressed_file(unit).filter(|_| may_slice).map(|path| SlicedHistory::read(path))
         {
             Some(Ok(Some(history))) => Some(Ok(LoadedHistory::Sliced(history))),
-            Some(Err(error)) => Some(Err(error.to_string())),
+            Some(Err(error)) => Some(Err(error.into())),
             Some(Ok(None)) | None => Some(self.load_whole(unit)?.map(LoadedHistory::Whole)),
         }
     }
@@ -79,7 +95,7 @@ impl LoadedHistory<'_> {
     }
 
     /// A history with at least the global records and those of these events.
-    pub(crate) fn excerpt(&self, events: &[String]) -> Result<Cow<'_, History>, String> {
+    pub(crate) fn excerpt(&self, events: &[String]) -> Result<Cow<'_, History>, LoadError> {
         let events: BTreeSet<&str> = events.iter().map(String::as_str).collect();
         match self {
             Self::Whole(_) => Ok(Cow::Borrowed(self.global())),
@@ -91,7 +107,7 @@ impl LoadedHistory<'_> {
     pub(crate) fn map_slices<T: Send>(
         &self,
         examine: impl Fn(&History) -> T + Sync,
-    ) -> Result<Vec<T>, String> {
+    ) -> Result<Vec<T>, LoadError> {
         match self {
             Self::Whole(_) => Ok(vec![examine(self.global())]),
             Self::Sliced(history) => history.map(examine),

@@ -13,7 +13,7 @@ use crate::checks::fault_windows::{FaultWindow, fault_windows};
 use crate::checks::format_ids;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
-use crate::evidence::source::LoadedHistory;
+use crate::evidence::source::{LoadError, LoadedHistory};
 use crate::names::{CallOutcome, Cause, Operation};
 use crate::plan::Unit;
 
@@ -108,7 +108,7 @@ pub(super) fn nearest_fault(
     loaded: &LoadedHistory<'_>,
     timeline: &Timeline,
     marks: &EventAnomalies,
-) -> Result<Option<NearestFault>, String> {
+) -> Result<Option<NearestFault>, LoadError> {
     let has_failed = |event: &&String| {
         marks.lost.contains(*event)
             || marks.doubled.contains(*event)

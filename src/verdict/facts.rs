@@ -17,7 +17,7 @@ use crate::checks::outages::{OutageMetrics, measure_outages};
 use crate::checks::{AlwaysOn, CheckSpec, Examination, merge_slices};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::source::LoadedHistory;
+use crate::evidence::source::{LoadError, LoadedHistory};
 use crate::names::EventSet;
 use crate::names::event_id::event_id;
 use crate::plan::Unit;
@@ -69,7 +69,7 @@ impl UnitFacts {
         run_id: &str,
         loaded: &LoadedHistory<'_>,
         event_sets: &BTreeSet<EventSet>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, LoadError> {
         let global = loaded.global();
         let excerpt = loaded.excerpt(&events_for_receipts(unit, global))?;
         let faults = fault_reports(&excerpt, &unit.scope);

@@ -21,7 +21,7 @@ use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::decision::{Decision, Stall};
 use crate::evidence::event::{Event, Exit, Process, ReadKind, Record, SettleStep};
-use crate::evidence::source::LoadedHistory;
+use crate::evidence::source::{LoadError, LoadedHistory};
 use crate::evidence::starvation::Starvation;
 use crate::names::setting_names::SettingNames;
 use crate::names::{CallOutcome, Operation, Role, TopicRole};
@@ -88,7 +88,7 @@ impl Progress {
     pub(super) fn until_timeout(
         unit: &Unit,
         loaded: &LoadedHistory<'_>,
-    ) -> Result<Option<Self>, String> {
+    ) -> Result<Option<Self>, LoadError> {
         if !loaded.global().global_events().any(is_timeout) {
             return Ok(None);
         }

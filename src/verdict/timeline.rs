@@ -16,7 +16,7 @@ use crate::checks::disposition::{
 use crate::checks::{Finding, FindingResult, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::source::LoadedHistory;
+use crate::evidence::source::{LoadError, LoadedHistory};
 use crate::names::{EvidenceSource, Operation, serialized_name};
 use crate::plan::Unit;
 
@@ -178,7 +178,7 @@ pub(super) fn build_timeline(
     totals: TimelineTotals,
     findings: &[Finding],
     marks: &EventAnomalies,
-) -> Result<Timeline, String> {
+) -> Result<Timeline, LoadError> {
     let (mut events, notable_count) = notable_events(loaded.global(), &totals, findings, marks);
     let has_service = unit.programs().next().is_some();
     if has_service {

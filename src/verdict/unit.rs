@@ -19,7 +19,7 @@ use crate::checks::state::EventAttribution;
 use crate::checks::{AlwaysOn, Examination, Extent, Finding, FindingResult, format_fault};
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;
-use crate::evidence::source::{HistorySource, LoadedHistory};
+use crate::evidence::source::{HistorySource, LoadError, LoadedHistory};
 use crate::names::setting_names::SettingNames;
 use crate::names::{Cause, EventSet};
 use crate::plan::{Plan, Unit, UnitKind};
@@ -102,7 +102,7 @@ impl<'a> JudgedUnit<'a> {
         loaded
             .and_then(|loaded| Self::from_history(plan, unit, run, &loaded, source))
             .unwrap_or_else(|error| {
-                Self::with_problems(unit, vec![unreadable_history(run, &error)])
+                Self::with_problems(unit, vec![unreadable_history(run, &error.to_string())])
             })
     }
 
@@ -133,7 +133,7 @@ impl<'a> JudgedUnit<'a> {
         run: &RunRecord,
         loaded: &LoadedHistory<'_>,
         source: HistorySource<'_>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, LoadError> {
         if let Some(calls) = unit.script() {
             return Ok(script::judge(unit, calls, &run.id, loaded.global()));
         }
