@@ -1,133 +1,18 @@
 //! Classifies frame kinds as background traffic, deliveries or acknowledgments, and pairs requests
 //! with their responses.
 
+use super::{kafka, postgres, pulsar};
 use crate::names::{ACK, ServerKind, kind_matches};
 
-/// Sessions, heartbeats, discovery, and frames that only prepare or accompany a statement. A kind
-/// that can change a server's data does not belong here. Callers still count a frame of one of
-/// these kinds if it delivers an event.
-const BACKGROUND: [(ServerKind, &[&str]); 3] = [
-    (
-        ServerKind::Kafka,
-        &[
-            "ApiVersions",
-            "ConsumerGroupDescribe",
-            "ConsumerGroupHeartbeat",
-            "DescribeCluster",
-            "DescribeConfigs",
-            "DescribeGroups",
-            "DescribeTopicPartitions",
-            "Fetch",
-            "FindCoordinator",
-            "GetTelemetrySubscriptions",
-            "Heartbeat",
-            "InitProducerId",
-            "JoinGroup",
-            "LeaveGroup",
-            "ListGroups",
-            "ListOffsets",
-            "Metadata",
-            "OffsetFetch",
-            "OffsetForLeaderEpoch",
-            "PushTelemetry",
-            "SaslAuthenticate",
-            "SaslHandshake",
-            "ShareFetch",
-            "ShareGroupDescribe",
-            "ShareGroupHeartbeat",
-            "StreamsGroupDescribe",
-            "StreamsGroupHeartbeat",
-            "SyncGroup",
-        ],
-    ),
-    (
-        ServerKind::Pulsar,
-        &[
-            "ActiveConsumerChange",
-            "AuthChallenge",
-            "AuthResponse",
-            "CloseConsumer",
-            "CloseProducer",
-            "Connect",
-            "Connected",
-            "ConsumerStats",
-            "ConsumerStatsResponse",
-            "Flow",
-            "GetLastMessageId",
-            "GetLastMessageIdResponse",
-            "GetOrCreateSchema",
-            "GetOrCreateSchemaResponse",
-            "GetSchema",
-            "GetSchemaResponse",
-            "GetTopicsOfNamespace",
-            "GetTopicsOfNamespaceResponse",
-            "LookupTopic",
-            "LookupTopicResponse",
-            "Message",
-            "PartitionedTopicMetadata",
-            "PartitionedTopicMetadataResponse",
-            "Ping",
-            "Pong",
-            "Producer",
-            "ProducerSuccess",
-            "ReachedEndOfTopic",
-            "ScalableTopicAssignmentUpdate",
-            "ScalableTopicClose",
-            "ScalableTopicLookup",
-            "ScalableTopicSubscribe",
-            "ScalableTopicSubscribeResponse",
-            "ScalableTopicUpdate",
-            "Subscribe",
-            "Success",
-            "TcClientConnectRequest",
-            "TcClientConnectResponse",
-            "TopicMigrated",
-            "WatchScalableTopics",
-            "WatchScalableTopicsClose",
-            "WatchScalableTopicsUpdate",
-            "WatchTcAssignments",
-            "WatchTcAssignmentsClose",
-            "WatchTcAssignmentsUpdate",
-            "WatchTopicList",
-            "WatchTopicListClose",
-            "WatchTopicListSuccess",
-            "WatchTopicUpdate",
-        ],
-    ),
-    (
-        ServerKind::Postgres,
-        &[
-            "Authentication",
-            "BackendKeyData",
-            "Bind",
-            "BindComplete",
-            "Close",
-            "CloseComplete",
-            "CopyInResponse",
-            "CopyOutResponse",
-            "DataRow",
-            "Describe",
-            "EncryptionResponse",
-            "Flush",
-            "GSSENCRequest",
-            "NegotiateProtocolVersion",
-            "NoData",
-            "NoticeResponse",
-            "NotificationResponse",
-            "ParameterDescription",
-            "ParameterStatus",
-            "Parse",
-            "ParseComplete",
-            "PasswordMessage",
-            "ReadyForQuery",
-            "RowDescription",
-            "SSLRequest",
-            "StartupMessage",
-            "Sync",
-            "Terminate",
-        ],
-    ),
-];
+/// A column in each protocol's table of frame kinds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Traffic {
+    /// Sessions, heartbeats, discovery, and frames that only prepare or accompany a statement. A
+    /// kind that can change a server's data does not belong here. Callers still count a frame of
+    /// one of these kinds if it delivers an event.
+    Background,
+    Work,
+}
 
 /// Pulsar and PostgreSQL requests, and their responses.
 const RESPONSES: [(&str, &str); 12] = [
@@ -147,12 +32,11 @@ const RESPONSES: [(&str, &str); 12] = [
 
 /// Whether frames of this kind are routine traffic rather than a step in processing an event.
 pub fn is_background(server: ServerKind, kind: &str) -> bool {
-    let name = match server {
-        ServerKind::Kafka => kind.trim_end_matches("Request").trim_end_matches("Response"),
-        ServerKind::Pulsar | ServerKind::Postgres => kind,
+    let is_listed = match server {
+        ServerKind::Kafka => kafka::is_background(kind),
+        ServerKind::Pulsar => pulsar::is_background(kind),
+        ServerKind::Postgres => postgres::is_background(kind),
     };
-    let is_listed =
-        BACKGROUND.iter().any(|(protocol, names)| *protocol == server && names.contains(&name));
     // An unknown frame cannot be the target of a fault.
     kind == super::UNKNOWN_KIND || is_listed
 }
@@ -185,18 +69,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_background_kind_exists_in_its_protocol() {
-        for (server, kinds) in BACKGROUND {
-            let all_kinds = super::super::frame_kinds(server);
-            for kind in kinds {
-                let name = match server {
-                    ServerKind::Kafka => format!("{kind}Request"),
-                    ServerKind::Pulsar | ServerKind::Postgres => (*kind).to_owned(),
-                };
-                assert!(all_kinds.contains(&name), "{server} has no {name}");
-                assert!(is_background(server, &name), "{name}");
-            }
+    fn routine_frames_are_background_only_in_their_own_protocol() {
+        assert!(is_background(ServerKind::Kafka, "HeartbeatRequest"));
+        assert!(is_background(ServerKind::Kafka, "HeartbeatResponse"));
+        assert!(is_background(ServerKind::Pulsar, "Ping"));
+        for kind in ["SSLRequest", "Bind", "DataRow"] {
+            assert!(is_background(ServerKind::Postgres, kind), "{kind}");
+            assert!(!is_background(ServerKind::Pulsar, kind), "{kind}");
         }
+        assert!(!is_background(ServerKind::Postgres, "CancelRequest"));
     }
 
     #[test]

@@ -125,8 +125,8 @@ pub fn frame_kinds(server: ServerKind) -> Vec<String> {
 /// The request kinds that `ConnectionParser::success_response` supports.
 pub fn fakeable_kinds(server: ServerKind) -> Vec<String> {
     match server {
-        ServerKind::Kafka => kafka::fakeable_kinds().collect(),
-        ServerKind::Pulsar => pulsar::fakeable_kinds().collect(),
+        ServerKind::Kafka => ["ProduceRequest", "OffsetCommitRequest"].map(String::from).into(),
+        ServerKind::Pulsar => ["Send", "Ack"].map(String::from).into(),
         ServerKind::Postgres => Vec::new(),
     }
 }

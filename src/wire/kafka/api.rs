@@ -2,6 +2,8 @@
 
 use std::ops::RangeInclusive;
 
+use crate::wire::classify::Traffic::{self, Background, Work};
+
 pub const PRODUCE: i16 = 0;
 pub const FETCH: i16 = 1;
 pub const LIST_OFFSETS: i16 = 2;
@@ -100,49 +102,55 @@ pub const KEY_LIMIT: i16 = 90;
 
 /// The name of a client API, without `Request` or `Response`.
 pub fn name(key: i16) -> Option<&'static str> {
-    Some(match key {
-        PRODUCE => "Produce",
-        FETCH => "Fetch",
-        LIST_OFFSETS => "ListOffsets",
-        METADATA => "Metadata",
-        OFFSET_COMMIT => "OffsetCommit",
-        OFFSET_FETCH => "OffsetFetch",
-        FIND_COORDINATOR => "FindCoordinator",
-        JOIN_GROUP => "JoinGroup",
-        HEARTBEAT => "Heartbeat",
-        LEAVE_GROUP => "LeaveGroup",
-        SYNC_GROUP => "SyncGroup",
-        15 => "DescribeGroups",
-        16 => "ListGroups",
-        17 => "SaslHandshake",
-        API_VERSIONS => "ApiVersions",
-        19 => "CreateTopics",
-        20 => "DeleteTopics",
-        21 => "DeleteRecords",
-        INIT_PRODUCER_ID => "InitProducerId",
-        OFFSET_FOR_LEADER_EPOCH => "OffsetForLeaderEpoch",
-        ADD_PARTITIONS_TO_TXN => "AddPartitionsToTxn",
-        ADD_OFFSETS_TO_TXN => "AddOffsetsToTxn",
-        END_TXN => "EndTxn",
-        TXN_OFFSET_COMMIT => "TxnOffsetCommit",
-        32 => "DescribeConfigs",
-        36 => "SaslAuthenticate",
-        37 => "CreatePartitions",
-        42 => "DeleteGroups",
-        47 => "OffsetDelete",
-        60 => "DescribeCluster",
-        61 => "DescribeProducers",
-        CONSUMER_GROUP_HEARTBEAT => "ConsumerGroupHeartbeat",
-        69 => "ConsumerGroupDescribe",
-        71 => "GetTelemetrySubscriptions",
-        72 => "PushTelemetry",
-        75 => "DescribeTopicPartitions",
-        SHARE_GROUP_HEARTBEAT => "ShareGroupHeartbeat",
-        77 => "ShareGroupDescribe",
-        SHARE_FETCH => "ShareFetch",
-        SHARE_ACKNOWLEDGE => "ShareAcknowledge",
-        STREAMS_GROUP_HEARTBEAT => "StreamsGroupHeartbeat",
-        89 => "StreamsGroupDescribe",
-        _ => return None,
-    })
+    CLIENT_APIS.iter().find(|(listed, ..)| *listed == key).map(|(_, name, _)| *name)
 }
+
+pub fn is_background(kind: &str) -> bool {
+    let name = kind.trim_end_matches("Request").trim_end_matches("Response");
+    CLIENT_APIS.iter().any(|&(_, listed, traffic)| listed == name && traffic == Background)
+}
+
+const CLIENT_APIS: &[(i16, &str, Traffic)] = &[
+    (PRODUCE, "Produce", Work),
+    (FETCH, "Fetch", Background),
+    (LIST_OFFSETS, "ListOffsets", Background),
+    (METADATA, "Metadata", Background),
+    (OFFSET_COMMIT, "OffsetCommit", Work),
+    (OFFSET_FETCH, "OffsetFetch", Background),
+    (FIND_COORDINATOR, "FindCoordinator", Background),
+    (JOIN_GROUP, "JoinGroup", Background),
+    (HEARTBEAT, "Heartbeat", Background),
+    (LEAVE_GROUP, "LeaveGroup", Background),
+    (SYNC_GROUP, "SyncGroup", Background),
+    (15, "DescribeGroups", Background),
+    (16, "ListGroups", Background),
+    (17, "SaslHandshake", Background),
+    (API_VERSIONS, "ApiVersions", Background),
+    (19, "CreateTopics", Work),
+    (20, "DeleteTopics", Work),
+    (21, "DeleteRecords", Work),
+    (INIT_PRODUCER_ID, "InitProducerId", Background),
+    (OFFSET_FOR_LEADER_EPOCH, "OffsetForLeaderEpoch", Background),
+    (ADD_PARTITIONS_TO_TXN, "AddPartitionsToTxn", Work),
+    (ADD_OFFSETS_TO_TXN, "AddOffsetsToTxn", Work),
+    (END_TXN, "EndTxn", Work),
+    (TXN_OFFSET_COMMIT, "TxnOffsetCommit", Work),
+    (32, "DescribeConfigs", Background),
+    (36, "SaslAuthenticate", Background),
+    (37, "CreatePartitions", Work),
+    (42, "DeleteGroups", Work),
+    (47, "OffsetDelete", Work),
+    (60, "DescribeCluster", Background),
+    (61, "DescribeProducers", Work),
+    (CONSUMER_GROUP_HEARTBEAT, "ConsumerGroupHeartbeat", Background),
+    (69, "ConsumerGroupDescribe", Background),
+    (71, "GetTelemetrySubscriptions", Background),
+    (72, "PushTelemetry", Background),
+    (75, "DescribeTopicPartitions", Background),
+    (SHARE_GROUP_HEARTBEAT, "ShareGroupHeartbeat", Background),
+    (77, "ShareGroupDescribe", Background),
+    (SHARE_FETCH, "ShareFetch", Background),
+    (SHARE_ACKNOWLEDGE, "ShareAcknowledge", Work),
+    (STREAMS_GROUP_HEARTBEAT, "StreamsGroupHeartbeat", Background),
+    (89, "StreamsGroupDescribe", Background),
+];

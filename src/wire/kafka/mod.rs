@@ -20,6 +20,7 @@ mod writer;
 
 use std::collections::BTreeMap;
 
+pub(super) use self::api::is_background;
 pub(crate) use self::api::name as api_name;
 use self::api::{
     Api, END_TXN, FETCH, METADATA, OFFSET_COMMIT, PRODUCE, SHARE_ACKNOWLEDGE, SHARE_FETCH,
@@ -43,10 +44,6 @@ pub(super) fn frame_kinds() -> impl Iterator<Item = String> {
     names
         .flat_map(|name| [format!("{name}Request"), format!("{name}Response")])
         .chain([ACK.to_owned()])
-}
-
-pub(super) fn fakeable_kinds() -> impl Iterator<Item = String> {
-    response::FAKEABLE_APIS.into_iter().filter_map(api::name).map(|name| format!("{name}Request"))
 }
 
 #[derive(Debug, Default)]

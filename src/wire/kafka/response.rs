@@ -7,9 +7,6 @@ use super::{coordinator_response as coordinator, leader_response as leader};
 use crate::wire::catalog::ErrorKind;
 use crate::wire::catalog::kafka::{UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION};
 
-/// The requests whose success response the proxy can fake.
-pub const FAKEABLE_APIS: [i16; 2] = [api::PRODUCE, api::OFFSET_COMMIT];
-
 /// The response frame. It is empty if the client expects none, and `None` if the request is not
 /// supported or cannot get the error.
 pub(super) fn build(api: Api, id: u32, rest: &[u8], error: Option<ErrorKind>) -> Option<Vec<u8>> {

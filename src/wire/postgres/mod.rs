@@ -13,6 +13,7 @@ pub(crate) mod text;
 use self::error::PendingError;
 pub use self::error::SqlError;
 use self::session::{Session, TRANSACTION_KINDS};
+use super::classify::Traffic::{self, Background, Work};
 use super::event_index::EventIndex;
 use super::primitives::{take_array, take_length};
 use super::{
@@ -22,45 +23,45 @@ use super::{
 use crate::names::{SQL, STATEMENT};
 
 /// Type bytes, and their names in the protocol's documentation.
-const CLIENT_MESSAGES: &[(u8, &str)] = &[
-    (b'B', "Bind"),
-    (b'C', "Close"),
-    (b'D', "Describe"),
-    (b'E', "Execute"),
-    (b'F', "FunctionCall"),
-    (b'H', "Flush"),
-    (b'P', "Parse"),
-    (b'Q', "Query"),
-    (b'S', "Sync"),
-    (b'X', "Terminate"),
-    (b'c', "CopyDone"),
-    (b'd', "CopyData"),
-    (b'f', "CopyFail"),
-    (b'p', "PasswordMessage"),
+const CLIENT_MESSAGES: &[(u8, &str, Traffic)] = &[
+    (b'B', "Bind", Background),
+    (b'C', "Close", Background),
+    (b'D', "Describe", Background),
+    (b'E', "Execute", Work),
+    (b'F', "FunctionCall", Work),
+    (b'H', "Flush", Background),
+    (b'P', "Parse", Background),
+    (b'Q', "Query", Work),
+    (b'S', "Sync", Background),
+    (b'X', "Terminate", Background),
+    (b'c', "CopyDone", Work),
+    (b'd', "CopyData", Work),
+    (b'f', "CopyFail", Work),
+    (b'p', "PasswordMessage", Background),
 ];
 
-const SERVER_MESSAGES: &[(u8, &str)] = &[
-    (b'1', "ParseComplete"),
-    (b'2', "BindComplete"),
-    (b'3', "CloseComplete"),
-    (b'A', "NotificationResponse"),
-    (b'C', "CommandComplete"),
-    (b'D', "DataRow"),
-    (b'E', "ErrorResponse"),
-    (b'G', "CopyInResponse"),
-    (b'H', "CopyOutResponse"),
-    (b'I', "EmptyQueryResponse"),
-    (b'K', "BackendKeyData"),
-    (b'N', "NoticeResponse"),
-    (b'R', "Authentication"),
-    (b'S', "ParameterStatus"),
-    (b'T', "RowDescription"),
-    (b'V', "FunctionCallResponse"),
-    (b'Z', "ReadyForQuery"),
-    (b'n', "NoData"),
-    (b's', "PortalSuspended"),
-    (b't', "ParameterDescription"),
-    (b'v', "NegotiateProtocolVersion"),
+const SERVER_MESSAGES: &[(u8, &str, Traffic)] = &[
+    (b'1', "ParseComplete", Background),
+    (b'2', "BindComplete", Background),
+    (b'3', "CloseComplete", Background),
+    (b'A', "NotificationResponse", Background),
+    (b'C', "CommandComplete", Work),
+    (b'D', "DataRow", Background),
+    (b'E', "ErrorResponse", Work),
+    (b'G', "CopyInResponse", Background),
+    (b'H', "CopyOutResponse", Background),
+    (b'I', "EmptyQueryResponse", Work),
+    (b'K', "BackendKeyData", Background),
+    (b'N', "NoticeResponse", Background),
+    (b'R', "Authentication", Background),
+    (b'S', "ParameterStatus", Background),
+    (b'T', "RowDescription", Background),
+    (b'V', "FunctionCallResponse", Work),
+    (b'Z', "ReadyForQuery", Background),
+    (b'n', "NoData", Background),
+    (b's', "PortalSuspended", Work),
+    (b't', "ParameterDescription", Background),
+    (b'v', "NegotiateProtocolVersion", Background),
 ];
 
 /// Messages without a type byte.
@@ -68,8 +69,14 @@ const STARTUP_KINDS: [&str; 5] =
     ["CancelRequest", "SSLRequest", "GSSENCRequest", "StartupMessage", "EncryptionResponse"];
 
 pub(super) fn frame_kinds() -> impl Iterator<Item = String> {
-    let typed = CLIENT_MESSAGES.iter().chain(SERVER_MESSAGES).map(|(_, name)| *name);
+    let typed = CLIENT_MESSAGES.iter().chain(SERVER_MESSAGES).map(|(_, name, _)| *name);
     typed.chain(TRANSACTION_KINDS).chain(STARTUP_KINDS).chain([STATEMENT, SQL]).map(str::to_owned)
+}
+
+pub(super) fn is_background(kind: &str) -> bool {
+    let mut typed = CLIENT_MESSAGES.iter().chain(SERVER_MESSAGES);
+    let opens_session = STARTUP_KINDS.contains(&kind) && kind != "CancelRequest";
+    opens_session || typed.any(|&(_, name, traffic)| name == kind && traffic == Background)
 }
 
 /// Whether a frame carries SQL that may change the schema.
@@ -193,6 +200,6 @@ impl PostgresDissector {
     }
 }
 
-fn message_name(names: &[(u8, &'static str)], type_byte: u8) -> &'static str {
-    names.iter().find(|(byte, _)| *byte == type_byte).map_or(UNKNOWN_KIND, |(_, name)| name)
+fn message_name(names: &[(u8, &'static str, Traffic)], type_byte: u8) -> &'static str {
+    names.iter().find(|(byte, ..)| *byte == type_byte).map_or(UNKNOWN_KIND, |(_, name, _)| name)
 }

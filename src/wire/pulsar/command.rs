@@ -1,6 +1,8 @@
 //! The names of Pulsar's command types (`BaseCommand.Type` in PulsarApi.proto), and the field that
 //! pairs each request with its response.
 
+use crate::wire::classify::Traffic::{self, Background, Work};
+
 pub const CONNECT: u64 = 2;
 pub const CONNECTED: u64 = 3;
 pub const SUBSCRIBE: u64 = 4;
@@ -27,92 +29,93 @@ pub const ACK_RESPONSE: u64 = 38;
 /// A broker sends the request id -1 in a command that belongs to no numbered request.
 pub const NO_REQUEST_ID: u64 = u64::MAX;
 
-/// One more than the highest type that has a name.
-pub const TYPE_LIMIT: u64 = 82;
+pub fn frame_kinds() -> impl Iterator<Item = String> {
+    COMMANDS.iter().map(|&(_, name, ..)| name.to_owned())
+}
 
-/// A command's unique name, and the number of its sequence id or request id field (0 if none).
 pub fn name_and_id_field(command_type: u64) -> Option<(&'static str, u64)> {
-    Some(match command_type {
-        CONNECT => ("Connect", 0),
-        CONNECTED => ("Connected", 0),
-        SUBSCRIBE => ("Subscribe", 5),
-        PRODUCER => ("Producer", 3),
-        SEND => ("Send", 2),
-        SEND_RECEIPT => ("SendReceipt", 2),
-        SEND_ERROR => ("SendError", 2),
-        MESSAGE => ("Message", 0),
-        ACK => ("Ack", 8),
-        11 => ("Flow", 0),
-        12 => ("Unsubscribe", 2),
-        SUCCESS => ("Success", 1),
-        ERROR => ("Error", 1),
-        CLOSE_PRODUCER => ("CloseProducer", 2),
-        CLOSE_CONSUMER => ("CloseConsumer", 2),
-        17 => ("ProducerSuccess", 1),
-        PING => ("Ping", 0),
-        PONG => ("Pong", 0),
-        REDELIVER => ("RedeliverUnacknowledgedMessages", 0),
-        TOPIC_METADATA => ("PartitionedTopicMetadata", 2),
-        TOPIC_METADATA_RESPONSE => ("PartitionedTopicMetadataResponse", 2),
-        LOOKUP => ("LookupTopic", 2),
-        LOOKUP_RESPONSE => ("LookupTopicResponse", 4),
-        25 => ("ConsumerStats", 1),
-        26 => ("ConsumerStatsResponse", 1),
-        27 => ("ReachedEndOfTopic", 0),
-        28 => ("Seek", 2),
-        29 => ("GetLastMessageId", 2),
-        30 => ("GetLastMessageIdResponse", 2),
-        31 => ("ActiveConsumerChange", 0),
-        TOPICS_OF_NAMESPACE => ("GetTopicsOfNamespace", 1),
-        33 => ("GetTopicsOfNamespaceResponse", 1),
-        34 => ("GetSchema", 1),
-        35 => ("GetSchemaResponse", 1),
-        36 => ("AuthChallenge", 0),
-        37 => ("AuthResponse", 0),
-        ACK_RESPONSE => ("AckResponse", 6),
-        39 => ("GetOrCreateSchema", 1),
-        40 => ("GetOrCreateSchemaResponse", 1),
-        50 => ("NewTxn", 1),
-        51 => ("NewTxnResponse", 1),
-        52 => ("AddPartitionToTxn", 1),
-        53 => ("AddPartitionToTxnResponse", 1),
-        54 => ("AddSubscriptionToTxn", 1),
-        55 => ("AddSubscriptionToTxnResponse", 1),
-        56 => ("EndTxn", 1),
-        57 => ("EndTxnResponse", 1),
-        58 => ("EndTxnOnPartition", 1),
-        59 => ("EndTxnOnPartitionResponse", 1),
-        60 => ("EndTxnOnSubscription", 1),
-        61 => ("EndTxnOnSubscriptionResponse", 1),
-        62 => ("TcClientConnectRequest", 1),
-        63 => ("TcClientConnectResponse", 1),
-        64 => ("WatchTopicList", 1),
-        65 => ("WatchTopicListSuccess", 1),
-        66 => ("WatchTopicUpdate", 0),
-        67 => ("WatchTopicListClose", 1),
-        68 => ("TopicMigrated", 0),
-        _ => return added_in_pulsar_5(command_type),
-    })
+    let &(_, name, id_field, _) = COMMANDS.iter().find(|(listed, ..)| *listed == command_type)?;
+    Some((name, id_field))
 }
 
-/// Watches have a session id, which does not pair a request with one response.
-fn added_in_pulsar_5(command_type: u64) -> Option<(&'static str, u64)> {
-    Some(match command_type {
-        70 => ("ScalableTopicLookup", 0),
-        71 => ("ScalableTopicUpdate", 0),
-        72 => ("ScalableTopicClose", 0),
-        73 => ("ScalableTopicSubscribe", 1),
-        74 => ("ScalableTopicSubscribeResponse", 1),
-        75 => ("ScalableTopicAssignmentUpdate", 0),
-        76 => ("WatchScalableTopics", 0),
-        77 => ("WatchScalableTopicsUpdate", 0),
-        78 => ("WatchScalableTopicsClose", 0),
-        79 => ("WatchTcAssignments", 0),
-        80 => ("WatchTcAssignmentsUpdate", 0),
-        81 => ("WatchTcAssignmentsClose", 0),
-        _ => return None,
-    })
+pub fn is_background(kind: &str) -> bool {
+    COMMANDS.iter().any(|&(_, name, _, traffic)| name == kind && traffic == Background)
 }
+
+/// Each type with its unique name, and its sequence id or request id field (0 if none).
+pub(super) const COMMANDS: &[(u64, &str, u64, Traffic)] = &[
+    (CONNECT, "Connect", 0, Background),
+    (CONNECTED, "Connected", 0, Background),
+    (SUBSCRIBE, "Subscribe", 5, Background),
+    (PRODUCER, "Producer", 3, Background),
+    (SEND, "Send", 2, Work),
+    (SEND_RECEIPT, "SendReceipt", 2, Work),
+    (SEND_ERROR, "SendError", 2, Work),
+    (MESSAGE, "Message", 0, Background),
+    (ACK, "Ack", 8, Work),
+    (11, "Flow", 0, Background),
+    (12, "Unsubscribe", 2, Work),
+    (SUCCESS, "Success", 1, Background),
+    (ERROR, "Error", 1, Work),
+    (CLOSE_PRODUCER, "CloseProducer", 2, Background),
+    (CLOSE_CONSUMER, "CloseConsumer", 2, Background),
+    (17, "ProducerSuccess", 1, Background),
+    (PING, "Ping", 0, Background),
+    (PONG, "Pong", 0, Background),
+    (REDELIVER, "RedeliverUnacknowledgedMessages", 0, Work),
+    (TOPIC_METADATA, "PartitionedTopicMetadata", 2, Background),
+    (TOPIC_METADATA_RESPONSE, "PartitionedTopicMetadataResponse", 2, Background),
+    (LOOKUP, "LookupTopic", 2, Background),
+    (LOOKUP_RESPONSE, "LookupTopicResponse", 4, Background),
+    (25, "ConsumerStats", 1, Background),
+    (26, "ConsumerStatsResponse", 1, Background),
+    (27, "ReachedEndOfTopic", 0, Background),
+    (28, "Seek", 2, Work),
+    (29, "GetLastMessageId", 2, Background),
+    (30, "GetLastMessageIdResponse", 2, Background),
+    (31, "ActiveConsumerChange", 0, Background),
+    (TOPICS_OF_NAMESPACE, "GetTopicsOfNamespace", 1, Background),
+    (33, "GetTopicsOfNamespaceResponse", 1, Background),
+    (34, "GetSchema", 1, Background),
+    (35, "GetSchemaResponse", 1, Background),
+    (36, "AuthChallenge", 0, Background),
+    (37, "AuthResponse", 0, Background),
+    (ACK_RESPONSE, "AckResponse", 6, Work),
+    (39, "GetOrCreateSchema", 1, Background),
+    (40, "GetOrCreateSchemaResponse", 1, Background),
+    (50, "NewTxn", 1, Work),
+    (51, "NewTxnResponse", 1, Work),
+    (52, "AddPartitionToTxn", 1, Work),
+    (53, "AddPartitionToTxnResponse", 1, Work),
+    (54, "AddSubscriptionToTxn", 1, Work),
+    (55, "AddSubscriptionToTxnResponse", 1, Work),
+    (56, "EndTxn", 1, Work),
+    (57, "EndTxnResponse", 1, Work),
+    (58, "EndTxnOnPartition", 1, Work),
+    (59, "EndTxnOnPartitionResponse", 1, Work),
+    (60, "EndTxnOnSubscription", 1, Work),
+    (61, "EndTxnOnSubscriptionResponse", 1, Work),
+    (62, "TcClientConnectRequest", 1, Background),
+    (63, "TcClientConnectResponse", 1, Background),
+    (64, "WatchTopicList", 1, Background),
+    (65, "WatchTopicListSuccess", 1, Background),
+    (66, "WatchTopicUpdate", 0, Background),
+    (67, "WatchTopicListClose", 1, Background),
+    (68, "TopicMigrated", 0, Background),
+    // Since Pulsar 5. Watches have a session id, which does not pair a request with one response.
+    (70, "ScalableTopicLookup", 0, Background),
+    (71, "ScalableTopicUpdate", 0, Background),
+    (72, "ScalableTopicClose", 0, Background),
+    (73, "ScalableTopicSubscribe", 1, Background),
+    (74, "ScalableTopicSubscribeResponse", 1, Background),
+    (75, "ScalableTopicAssignmentUpdate", 0, Background),
+    (76, "WatchScalableTopics", 0, Background),
+    (77, "WatchScalableTopicsUpdate", 0, Background),
+    (78, "WatchScalableTopicsClose", 0, Background),
+    (79, "WatchTcAssignments", 0, Background),
+    (80, "WatchTcAssignmentsUpdate", 0, Background),
+    (81, "WatchTcAssignmentsClose", 0, Background),
+];
 
 #[cfg(test)]
 mod tests {

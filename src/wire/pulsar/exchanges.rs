@@ -74,7 +74,7 @@ mod tests {
     #[test]
     fn every_listed_error_answers_its_request() {
         let body: Vec<_> = (1..=8).map(|field| (field, Value::Number(40 + field))).collect();
-        for command_type in 0..command::TYPE_LIMIT {
+        for &(command_type, ..) in command::COMMANDS {
             let Some((method, _)) = command::name_and_id_field(command_type) else { continue };
             let Some(listed) = catalog::request(BrokerKind::Pulsar, method) else { continue };
             for error in listed.errors {

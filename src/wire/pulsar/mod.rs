@@ -21,6 +21,7 @@ use self::command::{
     ACK, ACK_RESPONSE, MESSAGE, REDELIVER, SEND, SEND_ERROR, SEND_RECEIPT, SUBSCRIBE,
     TOPIC_METADATA,
 };
+pub(super) use self::command::{frame_kinds, is_background};
 pub(super) use self::failure::{close_producer, error_response, producer_id};
 use self::protobuf::{Value, bytes_fields, decode_fields, key_value, varint_field};
 use super::compression::{Codec, decompress};
@@ -44,19 +45,6 @@ const CUMULATIVE_ACK: u64 = 1;
 /// A protobuf field's number and value.
 type Field<'a> = (u64, Value<'a>);
 
-pub(super) fn frame_kinds() -> impl Iterator<Item = String> {
-    (0..command::TYPE_LIMIT).filter_map(frame_kind)
-}
-
-/// The commands whose success response the proxy can fake.
-pub(super) fn fakeable_kinds() -> impl Iterator<Item = String> {
-    [SEND, ACK].into_iter().filter_map(frame_kind)
-}
-
-fn frame_kind(command_type: u64) -> Option<String> {
-    command::name_and_id_field(command_type).map(|(name, _)| name.to_owned())
-}
-
 #[derive(Debug, Default)]
 pub(super) struct PulsarDissector {
     /// The events of each `Send` that awaits its receipt, by producer id and sequence id.
@@ -72,7 +60,8 @@ pub(super) struct PulsarDissector {
 
 impl Dissector for PulsarDissector {
     fn peek_kind(&self, _direction: Direction, frame_start: &[u8]) -> Option<String> {
-        frame_kind(parse_base_command(frame_start)?.0)
+        let (name, _) = command::name_and_id_field(parse_base_command(frame_start)?.0)?;
+        Some(name.to_owned())
     }
 
     fn parse(
