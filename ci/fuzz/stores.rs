@@ -62,9 +62,9 @@ fn check_input(captures: &[Capture], rng: &mut Rng) {
 }
 
 fn parser_for(capture: &Capture) -> ConnectionParser {
-    let protocol = PROTOCOLS.iter().find(|known| capture.file_name.starts_with(known.name()));
+    let protocol = PROTOCOLS.iter().find(|known| capture.file_name.starts_with(known.name));
     ConnectionParser::for_store(match protocol {
-        Some(protocol) => protocol.dissector(),
+        Some(protocol) => (protocol.dissector)(),
         None => Box::<OpaqueDissector>::default(),
     })
 }

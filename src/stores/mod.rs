@@ -16,25 +16,20 @@ pub(crate) use self::server::{Store, StoreServer};
 use crate::wire::{Direction, Dissector};
 
 /// A connection in any other protocol is [`opaque`].
-pub(crate) const PROTOCOLS: &[&dyn StoreProtocol] = &[&mysql::Mysql, &redis::Redis];
+pub(crate) const PROTOCOLS: &[StoreProtocol] = &[mysql::MYSQL, redis::REDIS];
 
-pub(crate) trait StoreProtocol: Sync {
+pub(crate) struct StoreProtocol {
     /// In lower case, such as `mysql`. The names of its traffic captures start with it.
-    fn name(&self) -> &'static str;
-
+    pub name: &'static str,
     /// Words in the names of its servers' images, such as `mariadb`.
-    fn images(&self) -> &'static [&'static str];
-
-    fn default_port(&self) -> u16;
-
+    pub images: &'static [&'static str],
+    pub default_port: u16,
     /// Whether a connection has this protocol, from the first read of the side that speaks first.
-    fn recognises(&self, direction: Direction, first_bytes: &[u8]) -> bool;
-
+    pub recognises: fn(direction: Direction, first_bytes: &[u8]) -> bool,
     /// Parses an unencrypted connection from its first byte, for the fuzzer.
     #[cfg_attr(not(test), allow(dead_code))]
-    fn dissector(&self) -> Box<dyn Dissector>;
-
+    pub dissector: fn() -> Box<dyn Dissector>,
     /// Is called once for each server of a unit, and does not connect yet.
     #[cfg(feature = "servers")]
-    fn attach(&self, server: StoreServer) -> std::sync::Arc<dyn Store>;
+    pub attach: fn(server: StoreServer) -> std::sync::Arc<dyn Store>,
 }

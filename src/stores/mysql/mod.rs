@@ -18,33 +18,16 @@ mod writes;
 
 use self::dissector::MysqlDissector;
 use super::StoreProtocol;
-use crate::wire::{Direction, Dissector};
+use crate::wire::Direction;
 
-pub(super) struct Mysql;
-
-impl StoreProtocol for Mysql {
-    fn name(&self) -> &'static str {
-        "mysql"
-    }
-
-    fn images(&self) -> &'static [&'static str] {
-        &["mysql", "mariadb", "percona"]
-    }
-
-    fn default_port(&self) -> u16 {
-        3306
-    }
-
-    fn recognises(&self, direction: Direction, first_bytes: &[u8]) -> bool {
+pub(super) const MYSQL: StoreProtocol = StoreProtocol {
+    name: "mysql",
+    images: &["mysql", "mariadb", "percona"],
+    default_port: 3306,
+    recognises: |direction, first_bytes| {
         direction == Direction::ToWorker && login::Greeting::parse(first_bytes).is_some()
-    }
-
-    fn dissector(&self) -> Box<dyn Dissector> {
-        Box::<MysqlDissector>::default()
-    }
-
+    },
+    dissector: || Box::<MysqlDissector>::default(),
     #[cfg(feature = "servers")]
-    fn attach(&self, server: super::StoreServer) -> std::sync::Arc<dyn super::Store> {
-        std::sync::Arc::new(server::MysqlStore::new(server))
-    }
-}
+    attach: |server| std::sync::Arc::new(server::MysqlStore::new(server)),
+};

@@ -16,37 +16,20 @@ mod usage;
 use self::command::Command;
 use self::dissector::RedisDissector;
 use super::StoreProtocol;
-use crate::wire::{Direction, Dissector};
+use crate::wire::Direction;
 
-pub(super) struct Redis;
-
-impl StoreProtocol for Redis {
-    fn name(&self) -> &'static str {
-        "redis"
-    }
-
-    fn images(&self) -> &'static [&'static str] {
-        &["redis", "valkey"]
-    }
-
-    fn default_port(&self) -> u16 {
-        6379
-    }
-
-    fn recognises(&self, direction: Direction, first_bytes: &[u8]) -> bool {
+pub(super) const REDIS: StoreProtocol = StoreProtocol {
+    name: "redis",
+    images: &["redis", "valkey"],
+    default_port: 6379,
+    recognises: |direction, first_bytes| {
         direction == Direction::ToServer
             && (matches!(first_bytes, [b'*', b'1'..=b'9', ..]) || is_inline_command(first_bytes))
-    }
-
-    fn dissector(&self) -> Box<dyn Dissector> {
-        Box::<RedisDissector>::default()
-    }
-
+    },
+    dissector: || Box::<RedisDissector>::default(),
     #[cfg(feature = "servers")]
-    fn attach(&self, server: super::StoreServer) -> std::sync::Arc<dyn super::Store> {
-        std::sync::Arc::new(server::RedisStore::new(server))
-    }
-}
+    attach: |server| std::sync::Arc::new(server::RedisStore::new(server)),
+};
 
 /// HTTP also has `GET`, and Memcached has `get` and `set` in lower case.
 fn is_inline_command(bytes: &[u8]) -> bool {

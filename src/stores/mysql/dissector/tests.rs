@@ -1,8 +1,7 @@
 //! The captures are of real drivers with MySQL 9.6 and MariaDB 10.11, without their TLS layer.
 
 use super::*;
-use crate::stores::StoreProtocol;
-use crate::stores::mysql::{Mysql, errors};
+use crate::stores::mysql::{MYSQL, errors};
 use crate::wire::ConnectionParser;
 use crate::wire::operation::{InterceptedFrame, Side};
 
@@ -113,7 +112,7 @@ fn the_same_work_has_the_same_operations_with_every_driver() {
                     Write seen 2, Commit seen 2, INSERT seen";
     for driver in DRIVERS {
         let reads = capture(driver);
-        assert!(Mysql.recognises(reads[0].0, &reads[0].1), "{driver}");
+        assert!((MYSQL.recognises)(reads[0].0, &reads[0].1), "{driver}");
         for read_size in [1, usize::MAX] {
             let mut connection = Connection::new();
             let frames = connection.replay(&reads, read_size);

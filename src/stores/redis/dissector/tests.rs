@@ -1,8 +1,7 @@
 //! The captures are of redis-py (RESP2), ioredis and go-redis (RESP3) with Valkey 9.1.
 
 use super::*;
-use crate::stores::StoreProtocol;
-use crate::stores::redis::Redis;
+use crate::stores::redis::REDIS;
 use crate::wire::ConnectionParser;
 use crate::wire::Direction::{ToServer, ToWorker};
 use crate::wire::operation::InterceptedFrame;
@@ -62,7 +61,7 @@ fn all_clients_have_the_same_operations_however_their_traffic_is_split() {
         Commit db2.seen:* 2, SET, INCRBY, Commit db2.seen:* 3, Commit db2.order:* 4, HSET, \
         Read db2.order:* 4";
     for client in ["py", "ioredis", "go"] {
-        assert!(Redis.recognises(ToServer, &capture(client)[0].1));
+        assert!((REDIS.recognises)(ToServer, &capture(client)[0].1));
         for size in [1, 7, usize::MAX] {
             let mut connection = Connection::new();
             let mut frames = Vec::new();
@@ -145,8 +144,8 @@ fn deep_and_huge_values_are_forwarded() {
 
 #[test]
 fn other_text_protocols_are_not_taken_for_inline_commands() {
-    assert!(Redis.recognises(ToServer, b"PING\r\n"));
+    assert!((REDIS.recognises)(ToServer, b"PING\r\n"));
     for line in ["GET / HTTP/1.1\r\n", "get a\r\n", "CONNECT\n", ""] {
-        assert!(!Redis.recognises(ToServer, line.as_bytes()), "{line}");
+        assert!(!(REDIS.recognises)(ToServer, line.as_bytes()), "{line}");
     }
 }

@@ -28,7 +28,7 @@ use crate::wire::Direction;
 
 const FIRST_BYTES: usize = 512;
 
-type Protocol = &'static dyn StoreProtocol;
+type Protocol = &'static StoreProtocol;
 
 pub(in crate::run) struct ProxiedServer {
     pub proxy: StoreProxy,
@@ -76,14 +76,14 @@ impl ProxiedServer {
     }
 
     pub(super) fn protocol_of_image(&self) -> Option<Protocol> {
-        PROTOCOLS.iter().copied().find(|known| self.service().has_image_word(known.images()))
+        PROTOCOLS.iter().find(|known| self.service().has_image_word(known.images))
     }
 
     /// Attaches the stores on their default ports. Any other is attached at its first connection.
     pub(super) fn attach_by_port(&self) -> io::Result<()> {
         let ports = self.dependency.anchor.reachable_ports(Transport::Tcp);
-        for protocol in PROTOCOLS.iter().filter(|known| ports.contains(&known.default_port())) {
-            self.attach(*protocol, protocol.default_port())?;
+        for protocol in PROTOCOLS.iter().filter(|known| ports.contains(&known.default_port)) {
+            self.attach(protocol, protocol.default_port)?;
         }
         Ok(())
     }
@@ -110,13 +110,13 @@ impl ProxiedServer {
 
     fn attach(&self, protocol: Protocol, port: u16) -> io::Result<Arc<AttachedStore>> {
         let mut stores = lock(&self.stores);
-        let known = stores.iter().find(|one| one.port == port && one.protocol == protocol.name());
+        let known = stores.iter().find(|one| one.port == port && one.protocol == protocol.name);
         if let Some(attached) = known {
             return Ok(Arc::clone(attached));
         }
         let service = self.service();
         let suffix = if stores.is_empty() { String::new() } else { format!("-{port}") };
-        let store = protocol.attach(StoreServer {
+        let store = (protocol.attach)(StoreServer {
             name: format!("{}{suffix}", service.name),
             address: self.open_tunnel(self.dependency.anchor.address, port)?,
             local_address: self.open_tunnel(Ipv4Addr::LOCALHOST.into(), port)?,
@@ -125,7 +125,7 @@ impl ProxiedServer {
             config_files: self.project.config_files(service),
         });
         let (provisioned, recording) = Default::default();
-        let protocol = protocol.name();
+        let protocol = protocol.name;
         let attached = Arc::new(AttachedStore { store, protocol, port, provisioned, recording });
         stores.push(Arc::clone(&attached));
         Ok(attached)
@@ -158,7 +158,7 @@ impl Upstream for ProxiedServer {
         let attached = self.attach(protocol, port)?;
         // The service can use a store that the runner cannot read. Reading reports the error.
         let _ = self.prepare(&attached).await;
-        Ok((protocol.name(), attached.store.open(client, server).await?))
+        Ok((protocol.name, attached.store.open(client, server).await?))
     }
 }
 
@@ -170,5 +170,5 @@ async fn recognise(client: &TcpStream, server: &TcpStream) -> io::Result<Option<
         size = client.peek(&mut request) => (Direction::ToServer, &request[..size?]),
         size = server.peek(&mut greeting) => (Direction::ToWorker, &greeting[..size?]),
     };
-    Ok(PROTOCOLS.iter().copied().find(|known| known.recognises(direction, first_bytes)))
+    Ok(PROTOCOLS.iter().find(|known| (known.recognises)(direction, first_bytes)))
 }
