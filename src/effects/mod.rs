@@ -23,7 +23,10 @@ use crate::suite::program::ProgramSpec;
 #[async_trait]
 pub(crate) trait EffectSource: Send + Sync {
     /// Creates what the unit's services need, before any of them starts.
-    async fn provision(&self) -> Result<(), EnvError>;
+    /// A Compose project sets its stores up itself, and their readers keep nothing in them.
+    async fn provision(&self) -> Result<(), EnvError> {
+        Ok(())
+    }
     /// Counts writes from now on, where effects are [recorded late](are_recorded_late).
     async fn start_recording(&self) -> Result<(), EnvError> {
         Ok(())

@@ -28,17 +28,10 @@ pub(super) fn publishes(api: Api, rest: &[u8], index: &EventIndex) -> Option<Vec
     Some(publishes)
 }
 
-/// The encoded records for each partition in a `Produce` request.
-#[cfg(feature = "servers")]
-pub(super) fn produced_records(api: Api, rest: &[u8]) -> Option<Vec<&[u8]>> {
-    let (_, partitions) = produce_request(api, rest, &EventIndex::default())?;
-    Some(partitions.into_iter().map(|(_, records)| records).collect())
-}
-
 type PartitionRecords<'a> = Vec<(TopicPartition, &'a [u8])>;
 
 /// The value of `acks`, and the records.
-fn produce_request<'a>(
+pub(super) fn produce_request<'a>(
     api: Api,
     rest: &'a [u8],
     index: &EventIndex,

@@ -2,6 +2,7 @@
 
 use super::record::record_events;
 use super::{body, split_request};
+use crate::wire::EventIndex;
 use crate::wire::publish::Batch;
 
 /// The position in a batch of the attribute byte whose low bits name the codec.
@@ -11,7 +12,8 @@ const CODEC_MASK: u8 = 0x07;
 /// Since version 3, a broker accepts exactly one batch for each partition of a request.
 pub(in crate::wire) fn batches(request: &[u8]) -> Option<Vec<Batch>> {
     let (api, _, rest) = split_request(request)?;
-    Some(body::produced_records(api, rest)?.into_iter().map(describe_batch).collect())
+    let (_, partitions) = body::produce_request(api, rest, &EventIndex::default())?;
+    Some(partitions.into_iter().map(|(_, records)| describe_batch(records)).collect())
 }
 
 fn describe_batch(records: &[u8]) -> Batch {

@@ -369,32 +369,17 @@ fn message_events(rest: &[u8], ids: Option<&GeneratedIds>) -> Option<Vec<String>
         let id = properties.find(|(name, _)| name == EVENT_ID_HEADER).map(|(_, id)| id);
         // An encrypted message, or a chunk of a compressed one, still has its id and its key.
         let payload = payload.as_deref().unwrap_or_default();
-        return Some(vec![event_or_empty(
-            ids,
-            id.as_ref(),
-            message_key(&metadata).as_deref(),
-            payload,
-        )]);
+        let key = message_key(&metadata).unwrap_or_default();
+        let event = identify_message(ids, id.as_ref(), key.as_bytes(), payload);
+        return Some(vec![event.unwrap_or_default()]);
     };
     let messages = split_batch(payload.as_deref()?, usize::try_from(count).ok()?)?;
     let events = messages.iter().map(|message| {
-        event_or_empty(
-            ids,
-            message.properties.get(EVENT_ID_HEADER),
-            message.key.as_deref(),
-            message.payload,
-        )
+        let id = message.properties.get(EVENT_ID_HEADER);
+        let key = message.key.as_deref().unwrap_or_default();
+        identify_message(ids, id, key.as_bytes(), message.payload).unwrap_or_default()
     });
     Some(events.collect())
-}
-
-fn event_or_empty(
-    ids: Option<&GeneratedIds>,
-    id: Option<&String>,
-    key: Option<&str>,
-    payload: &[u8],
-) -> String {
-    identify_message(ids, id, key.unwrap_or_default().as_bytes(), payload).unwrap_or_default()
 }
 
 #[cfg(test)]

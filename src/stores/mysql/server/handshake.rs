@@ -13,7 +13,7 @@ use tokio_rustls::rustls::client::danger::{
 use tokio_rustls::rustls::crypto::ring::default_provider;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::{self, ClientConfig, DigitallySignedStruct, SignatureScheme};
-use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
+use tokio_rustls::{TlsConnector, TlsStream};
 
 use super::certificate_proof::CertificateProof;
 use crate::proxy::tls::{Identity, identity};
@@ -27,22 +27,7 @@ type TlsResult<T> = std::result::Result<T, rustls::Error>;
 
 const AUTH_SWITCH: u8 = 0xfe;
 
-static TLS: LazyLock<TlsResult<Tls>> = LazyLock::new(Tls::new);
-
-#[derive(Clone)]
-struct Tls {
-    acceptor: TlsAcceptor,
-    connector: TlsConnector,
-    /// The one that the acceptor presents.
-    certificate: CertificateDer<'static>,
-}
-
-impl Tls {
-    fn new() -> TlsResult<Self> {
-        let Identity { acceptor, certificate } = identity()?;
-        Ok(Self { acceptor, connector: connector()?, certificate })
-    }
-}
+static CONNECTOR: LazyLock<TlsResult<TlsConnector>> = LazyLock::new(connector);
 
 /// `passwords` are those of the server's known accounts.
 pub(super) async fn open(
@@ -65,7 +50,8 @@ pub(super) async fn open(
         dissector.read(Direction::ToServer, &login);
         return Ok(OpenConnection::plain(client, server, Box::new(dissector)));
     }
-    let Tls { acceptor, connector, certificate } = TLS.clone().map_err(Error::other)?;
+    let Identity { acceptor, certificate } = identity().map_err(Error::other)?;
+    let connector = CONNECTOR.clone().map_err(Error::other)?;
     let name = ServerName::from(server.peer_addr()?.ip());
     let (client, server) =
         tokio::try_join!(acceptor.accept(client), connector.connect(name, server))?;
@@ -206,7 +192,8 @@ mod tests {
     async fn the_proxy_reads_inside_tls_and_offers_no_compression() -> Result<()> {
         let (mut client, from_client) = socket_pair().await?;
         let (to_server, mut server) = socket_pair().await?;
-        let Tls { acceptor, connector, .. } = TLS.clone().map_err(Error::other)?;
+        let Identity { acceptor, .. } = identity().map_err(Error::other)?;
+        let connector = CONNECTOR.clone().map_err(Error::other)?;
         let client_side = async {
             let greeting = Greeting::parse(&read_packet(&mut client).await?).expect("a greeting");
             assert_eq!(greeting.capabilities.0, !Capabilities::COMPRESSION);

@@ -66,11 +66,6 @@ impl MysqlStore {
 
 #[async_trait]
 impl EffectSource for MysqlStore {
-    /// The project creates its own databases, and the reader needs nothing in the server.
-    async fn provision(&self) -> Result<(), EnvError> {
-        Ok(())
-    }
-
     async fn start_recording(&self) -> Result<(), EnvError> {
         let started = Reader::start(&self.server, Arc::clone(&self.writes)).await;
         let reader = started.map_err(|error| self.error(&error))?;

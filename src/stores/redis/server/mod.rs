@@ -71,11 +71,6 @@ impl RedisStore {
 
 #[async_trait]
 impl EffectSource for RedisStore {
-    /// The reader keeps no data in the server.
-    async fn provision(&self) -> Result<(), EnvError> {
-        Ok(())
-    }
-
     async fn start_recording(&self) -> Result<(), EnvError> {
         let has_seen_login = !self.usage.lock().logins.is_empty();
         let mut reader = match self.connect().await {
