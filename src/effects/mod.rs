@@ -1,7 +1,7 @@
 //! The places where a service's effects are observed. Each source presents them as tables of rows,
 //! so that one comparison serves all of them.
 
-mod formats;
+pub(crate) mod formats;
 pub(crate) mod http;
 mod messages;
 pub mod payment_provider;

@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use serde_json::Value;
 
 use super::formats::parse_exactly;
+use super::rows::MAX_ROWS;
 use super::{EffectSource, rows};
 use crate::checks::state::StateSpec;
 use crate::checks::state::sources::store_alias;
@@ -22,7 +23,6 @@ use crate::wait;
 
 /// Where the errors of these commands say that they happened.
 pub(crate) const ERROR_PLACE: &str = STORE_COMMAND_PLACE;
-const MAX_ROWS: usize = 100_000;
 /// A probe can fail while the service holds a lock on its store.
 const ATTEMPTS: u32 = 3;
 const RETRY_DELAY: Duration = Duration::from_secs(1);

@@ -11,7 +11,7 @@ use crate::evidence::event::table::{Row, Table};
 use crate::evidence::secrets::{keep_distinct, redact, redact_stored};
 use crate::names::message_time::MessageTime;
 
-/// A database table with more rows to compare is recorded without them.
+/// A table with more rows to compare is recorded without them.
 pub(crate) const MAX_ROWS: usize = 100_000;
 
 const MAX_VALUE_CHARS: usize = 120;

@@ -30,10 +30,7 @@ pub fn root_hash(files: &[(String, String)]) -> String {
     files.sort();
     let mut lines = String::new();
     for (path, sha256) in files {
-        lines.push_str(sha256);
-        lines.push_str("  ");
-        lines.push_str(path);
-        lines.push('\n');
+        lines.push_str(&format!("{sha256}  {path}\n"));
     }
     sha256_of(lines.as_bytes())
 }

@@ -2,9 +2,7 @@
 //! returns `None` if the slice is too short. None allocates for a length that it has only read.
 
 pub fn take<'a>(bytes: &mut &'a [u8], length: usize) -> Option<&'a [u8]> {
-    let (taken, rest) = bytes.split_at_checked(length)?;
-    *bytes = rest;
-    Some(taken)
+    bytes.split_off(..length)
 }
 
 pub fn take_array<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
@@ -45,4 +43,9 @@ pub fn take_c_string<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
 
 pub fn lossy_string(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
+}
+
+/// Whether a list of words, separated by spaces, has this one in any case.
+pub fn is_listed(list: &str, word: impl AsRef<[u8]>) -> bool {
+    list.split(' ').any(|listed| listed.as_bytes().eq_ignore_ascii_case(word.as_ref()))
 }

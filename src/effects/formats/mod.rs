@@ -28,7 +28,7 @@ pub(super) fn decompressed(bytes: &[u8]) -> Cow<'_, [u8]> {
 }
 
 /// Binary data is escaped, so that its event ids can be found and no byte is lost.
-pub(super) fn to_text(bytes: &[u8]) -> String {
+pub(crate) fn to_text(bytes: &[u8]) -> String {
     str::from_utf8(bytes).map_or_else(|_| bytes.escape_ascii().to_string(), str::to_owned)
 }
 

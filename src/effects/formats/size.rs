@@ -1,6 +1,8 @@
 //! Limits the documents that are split into fields. A field takes a hundred times more memory than
 //! its text, so they are counted before the document is parsed.
 
+use crate::evidence::limits::count_json_values;
+
 pub(in crate::effects) const MAX_VALUES: usize = 250_000;
 
 /// Whether the text is JSON or XML with more than [`MAX_VALUES`] values, counting nested ones.
@@ -8,26 +10,11 @@ pub(in crate::effects) fn has_too_many_values(text: &str) -> bool {
     let bytes = super::without_bom(text).trim_start().as_bytes();
     let values = match bytes.first() {
         _ if bytes.len() <= MAX_VALUES => 0,
-        Some(b'{' | b'[') => count_json_values(bytes),
+        Some(b'{' | b'[') => count_json_values(bytes) as usize,
         Some(b'<') => count_xml_values(bytes),
         _ => 0,
     };
     values > MAX_VALUES
-}
-
-fn count_json_values(json: &[u8]) -> usize {
-    let mut values = 0;
-    let mut is_in_string = false;
-    let mut bytes = json.iter();
-    while let Some(byte) = bytes.next() {
-        match byte {
-            b'\\' => _ = bytes.next(),
-            b'"' => is_in_string = !is_in_string,
-            b',' | b'{' | b'[' if !is_in_string => values += 1,
-            _ => {}
-        }
-    }
-    values
 }
 
 /// Elements and attributes.

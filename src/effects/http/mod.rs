@@ -26,15 +26,13 @@ use tokio::sync::Mutex as AsyncMutex;
 pub(crate) use self::call::Call;
 use self::server::FullResponse;
 pub(crate) use self::server::{Exchange, serve};
-use super::rows::clock_columns;
+use super::rows::{MAX_ROWS, clock_columns};
 use crate::checks::state::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::event::table::{Row, Table, TableKind, is_within};
 use crate::suite::endpoint::{EndpointSpec, route_matches, url_placeholder};
 
 const MAX_BODY_BYTES: usize = 16 << 20;
-/// A larger table is recorded without its rows.
-const MAX_ROWS: usize = 100_000;
 /// Bounds the memory of a table with few, but very wide rows.
 const MAX_STORED_VALUES: usize = 1_000_000;
 const DEFAULT_BODY: &str = r#"{"id":"{id}","status":"ok"}"#;

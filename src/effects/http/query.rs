@@ -3,6 +3,8 @@
 use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value};
 
+use crate::wire::primitives::is_listed;
+
 /// Stands for the parameters of a signature, so that an unsigned retry still differs.
 pub(super) const SIGNED_FIELD: &str = "$signed";
 const MAX_FIELD_NAME_BYTES: usize = 100;
@@ -45,10 +47,6 @@ pub(super) fn remove_signature<T>(parameters: &mut Vec<(String, T)>) -> bool {
     parameters
         .retain(|(name, _)| !is_listed(scheme.required, name) && !is_listed(scheme.optional, name));
     true
-}
-
-fn is_listed(list: &str, name: &str) -> bool {
-    list.split(' ').any(|listed| listed.eq_ignore_ascii_case(name))
 }
 
 /// A query without its signature.

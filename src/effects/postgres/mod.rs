@@ -163,18 +163,11 @@ impl EffectsDatabase {
 
     /// Tries one query. The temporary server that initialises a new container does not answer it.
     pub async fn probe_ready(&self) -> Result<(), EnvError> {
-        sqlx::query("SELECT 1")
-            .execute(&self.pool)
-            .await
-            .map(drop)
-            .map_err(|e| EnvError::new("the database is not responding", e))
+        self.fetch_one("SELECT 1", "the database is not responding").await.map(drop)
     }
 
     pub async fn version(&self) -> Result<String, EnvError> {
-        let row = sqlx::query("SHOW server_version")
-            .fetch_one(&self.pool)
-            .await
-            .map_err(|e| EnvError::new("cannot read the database version", e))?;
+        let row = self.fetch_one("SHOW server_version", "cannot read the database version").await?;
         let text: String = row.get(0);
         // Debian appends its package version: `15.13 (Debian 15.13-0+deb12u1)`.
         Ok(text.split_whitespace().next().unwrap_or(&text).to_owned())
@@ -215,6 +208,10 @@ impl EffectsDatabase {
 
     pub async fn close(&self) {
         self.pool.close().await;
+    }
+
+    async fn fetch_one(&self, sql: &'static str, error_message: &str) -> Result<PgRow, EnvError> {
+        sqlx::query(sql).fetch_one(&self.pool).await.map_err(|e| EnvError::new(error_message, e))
     }
 
     async fn execute(&self, sql: String, error_message: &str) -> Result<(), EnvError> {

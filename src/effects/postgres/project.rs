@@ -13,9 +13,8 @@ impl EffectsDatabase {
 
     /// Differs after each restart.
     pub(crate) async fn start_time(&self) -> Result<String, EnvError> {
-        let query = sqlx::query("SELECT pg_postmaster_start_time()::text");
-        let row = query.fetch_one(&self.pool).await;
-        row.map(|row| row.get(0)).map_err(|e| EnvError::new("the database is not responding", e))
+        let sql = "SELECT pg_postmaster_start_time()::text";
+        Ok(self.fetch_one(sql, "the database is not responding").await?.get(0))
     }
 }
 

@@ -5,6 +5,8 @@ use std::sync::LazyLock;
 
 use aho_corasick::{AhoCorasick, MatchKind};
 
+use crate::wire::primitives::is_listed;
+
 /// Endings of secret names, in lower case and without separators.
 const SUFFIXES: &str = "password passwd passphrase secret token credential credentials apikey \
     accesskey secretkey privatekey signingkey encryptionkey accountkey keypem jaasconfig \
@@ -16,10 +18,6 @@ const PARSER_WORDS: &str = "unexpected expected invalid unknown unrecognized ill
 /// Switches and well-known defaults.
 const ORDINARY: &str = "true false yes no on off none null undefined enabled disabled required \
     default postgres kafka pulsar ackproof password secret test admin root guest";
-
-fn is_listed(list: &str, word: &str) -> bool {
-    list.split(' ').any(|entry| entry.eq_ignore_ascii_case(word))
-}
 
 /// A quick test that is true for every string with a secret name or position. `is_harmless` can
 /// excuse the hint at a byte offset.

@@ -3,6 +3,7 @@
 use super::lexer::Sql;
 use crate::wire::find_events;
 use crate::wire::postgres::access::Access;
+use crate::wire::primitives::is_listed;
 use crate::wire::sql_tokens::{Lexeme, Token};
 
 /// Bounds the events of a statement or transaction.
@@ -195,10 +196,6 @@ fn classify_other_query(tokens: &[Token<'_>]) -> Option<Action> {
             && !is_listed(PURE_WORDS, pair[0].bytes)
     };
     target_at("SELECT", tokens.windows(2).find(is_call)?).map(Action::Function)
-}
-
-fn is_listed(words: &str, word: &[u8]) -> bool {
-    words.split(' ').any(|listed| listed.as_bytes().eq_ignore_ascii_case(word))
 }
 
 /// Whether a driver or pool may call this function by itself.

@@ -5,6 +5,7 @@
 
 use super::access::{Access, SESSION_FUNCTIONS, name_at, without_qualifiers};
 use crate::names::interaction::Operation::{self, Read, Write};
+use crate::wire::primitives::is_listed;
 
 /// Reads that are no query. A scenario's name has their command.
 pub(crate) const READ_COMMANDS: [&str; 5] = ["LOCK", "DECLARE", "FETCH", "MOVE", "EXPLAIN"];
@@ -20,10 +21,6 @@ const PURE_WORDS: &str = "and or not in any all some exists array row case when 
 /// These end the list of tables, or start a query.
 const CLAUSE_WORDS: &str =
     "VALUES WHERE GROUP HAVING WINDOW ORDER LIMIT OFFSET FETCH FOR UNION INTERSECT EXCEPT";
-
-fn is_listed(words: &str, word: &[u8]) -> bool {
-    words.split(' ').any(|listed| listed.as_bytes() == word)
-}
 
 fn access(operation: Operation, command: &str, table: &str) -> Access {
     Access { operation, command: command.to_owned(), table: table.to_owned() }

@@ -7,6 +7,7 @@ use redis::Value;
 use serde_json::{Map, Value as Json};
 
 use crate::completion::limits::SHORT_KEY_LIFE;
+use crate::effects::formats::to_text;
 use crate::stores::redis::keys::is_word;
 
 /// The response to `PTTL`.
@@ -154,15 +155,10 @@ fn text(value: &Value) -> String {
         {
             let mut registers = bytes.clone();
             registers.drain(CACHED_CARDINALITY);
-            escaped(&registers)
+            to_text(&registers)
         }
-        Value::BulkString(bytes) => escaped(bytes),
+        Value::BulkString(bytes) => to_text(bytes),
         Value::SimpleString(text) => text.clone(),
         other => format!("{other:?}"),
     }
-}
-
-/// Binary data keeps every byte, and its event ids can still be found.
-pub(super) fn escaped(bytes: &[u8]) -> String {
-    str::from_utf8(bytes).map_or_else(|_| bytes.escape_ascii().to_string(), str::to_owned)
 }

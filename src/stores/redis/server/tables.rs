@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, HashMap};
 
 use serde_json::Value;
 
-use super::entry::{Entry, Item, escaped};
+use super::entry::{Entry, Item};
 use super::keyspace::{ChangedKey, Group, Keyspace};
 use super::purpose;
 use crate::checks::state::StateSpec;
+use crate::effects::formats::to_text;
 use crate::effects::rows::{MAX_ROWS, clock_columns, from_fields};
 use crate::evidence::event::table::{Purpose, REDIS_COLUMNS, Row, Seed, Table, TableKind};
 use crate::evidence::secrets::digest;
@@ -129,7 +130,7 @@ fn digests(items: &[KeyedItem<'_>]) -> BTreeMap<String, String> {
 fn to_rows(spec: &StateSpec, items: &[KeyedItem<'_>]) -> Vec<Row> {
     let to_row = |(key, item): &KeyedItem<'_>| {
         let values: [Value; 3] =
-            [escaped(&key.name).into(), item.member.clone().into(), item.value.clone()];
+            [to_text(&key.name).into(), item.member.clone().into(), item.value.clone()];
         from_fields(spec, REDIS_COLUMNS.map(String::from).into_iter().zip(values))
     };
     items.iter().map(to_row).collect()
