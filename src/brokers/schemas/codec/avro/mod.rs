@@ -23,6 +23,7 @@ use self::read::Reader;
 pub(crate) use self::spelling::{Author, DecimalEncoding, DecimalString};
 use self::types::Types;
 use self::write::{Mode, Writer};
+use super::error::LoadError;
 use super::mismatch::Mismatch;
 
 #[derive(Debug)]
@@ -33,7 +34,7 @@ pub(super) struct AvroSchema {
 }
 
 /// The schema of a file, with the definitions that it needs from other files.
-pub(crate) fn linked_schema(file: &Path) -> Result<Value, String> {
+pub(crate) fn linked_schema(file: &Path) -> Result<Value, LoadError> {
     link::link(file, None, &[]).map(|linked| linked.schema)
 }
 
@@ -42,7 +43,7 @@ impl AvroSchema {
         file: &Path,
         type_name: Option<&str>,
         folders: &[PathBuf],
-    ) -> Result<Self, String> {
+    ) -> Result<Self, LoadError> {
         let linked = link::link(file, type_name, folders)?;
         Ok(Self { text: linked.text, types: Types::parse(linked.schema)? })
     }

@@ -23,6 +23,7 @@ use serde_json::{Value, json};
 
 pub(crate) use self::compile::compile;
 pub(super) use self::read::Purpose;
+use super::error::LoadError;
 use super::files::SchemaFile;
 use super::mismatch::Mismatch;
 
@@ -41,12 +42,12 @@ impl ProtobufSchema {
         file: &Path,
         name: Option<&str>,
         folders: &[PathBuf],
-    ) -> Result<Self, String> {
+    ) -> Result<Self, LoadError> {
         let message = find_message(&[compile(file, folders)?], name)?;
         Ok(Self { message, originals: BTreeMap::new() })
     }
 
-    pub(super) fn from_descriptor_set(file: &Path, name: Option<&str>) -> Result<Self, String> {
+    pub(super) fn from_descriptor_set(file: &Path, name: Option<&str>) -> Result<Self, LoadError> {
         let set = descriptor_set::read(file)?;
         let mut files: Vec<FileDescriptor> = set.pool.files().filter(is_own).collect();
         if name.is_none() {
@@ -129,7 +130,10 @@ fn is_own(file: &FileDescriptor) -> bool {
 }
 
 /// The name may lack its package. Without a name, the files must have one message.
-fn find_message(files: &[FileDescriptor], name: Option<&str>) -> Result<MessageDescriptor, String> {
+fn find_message(
+    files: &[FileDescriptor],
+    name: Option<&str>,
+) -> Result<MessageDescriptor, LoadError> {
     let messages: Vec<MessageDescriptor> =
         files.iter().flat_map(FileDescriptor::messages).collect();
     let named_in = |file: &FileDescriptor| {
@@ -146,11 +150,11 @@ fn find_message(files: &[FileDescriptor], name: Option<&str>) -> Result<MessageD
         return Ok(only.clone());
     }
     if messages.is_empty() {
-        return Err(String::from("it defines no message"));
+        return Err(LoadError::NoMessage);
     }
     let names: Vec<&str> = messages
         .iter()
         .map(|message| if files.len() == 1 { message.name() } else { message.full_name() })
         .collect();
-    Err(format!("name one of its messages as FILE#MESSAGE: {}", names.join(", ")))
+    Err(LoadError::MessageNotChosen { names: names.join(", ") })
 }
