@@ -13,7 +13,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request};
 
 use super::client::REQUEST_TIMEOUT;
-use super::request::send_request;
+use super::request::{RequestError, send_request};
 
 /// The first version in which the broker can choose the number of replicas.
 const VERSION: i16 = 4;
@@ -75,13 +75,13 @@ impl TopicCreation {
         })
     }
 
-    async fn send(&self, address: &str) -> Result<CreateTopicsResponse, String> {
+    async fn send(&self, address: &str) -> Result<CreateTopicsResponse, RequestError> {
         let version = self.header.request_api_version;
         send_request(address, self.request.clone(), version, REQUEST_TIMEOUT).await
     }
 
     /// Returns the broker's reason if it refuses. A topic that exists is left as it is.
-    pub(crate) async fn apply(&self, address: &str) -> Result<Option<String>, String> {
+    pub(crate) async fn apply(&self, address: &str) -> Result<Option<String>, RequestError> {
         let response = self.send(address).await?;
         Ok(response.topics.iter().find_map(|topic| {
             let error = ResponseError::try_from_code(topic.error_code)?;

@@ -17,7 +17,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::Request;
 
 use super::broker_error;
-use super::request::send_request;
+use super::request::{RequestError, send_request};
 use crate::brokers::BrokerError;
 use crate::wait::{self, PollOutcome};
 
@@ -212,7 +212,7 @@ impl Topics<'_> {
 #[derive(Debug, thiserror::Error)]
 enum Pending {
     #[error("{0}")]
-    NoResponse(String),
+    NoResponse(RequestError),
     #[error("error {0}")]
     ErrorCode(i16),
     #[error("the metadata has no partitions")]

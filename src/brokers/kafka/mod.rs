@@ -232,17 +232,15 @@ impl Broker for KafkaObserver {
     }
 
     async fn ask(&self) -> Result<String, BrokerError> {
-        let summary = version::summarize_api_versions(&self.bootstrap, REQUEST_TIMEOUT).await;
+        let summary = version::summarize_api_versions(&self.bootstrap).await;
         summary.map_err(|error| broker_error("read the API versions", &error))
     }
 
     async fn attest(&self, artifact: Option<&str>) -> Result<Attestation, BrokerError> {
-        let operation = "read the version";
         let Some(output) = artifact else {
-            return Err(broker_error(operation, "the list of server jars is missing"));
+            return Err(broker_error("read the version", "the list of server jars is missing"));
         };
-        let mut attestation =
-            version::from_jars(output).map_err(|error| broker_error(operation, &error))?;
+        let mut attestation = version::from_jars(output)?;
         attestation.plausibility = Some(self.ask().await?);
         Ok(attestation)
     }

@@ -166,7 +166,8 @@ impl<'a> Topic<'a> {
             }
             return Err(permanent(summary));
         }
-        let mut metadata = EntryMetadata::from_headers(response.headers()).map_err(permanent)?;
+        let parsed = EntryMetadata::from_headers(response.headers());
+        let mut metadata = parsed.map_err(|error| permanent(error.to_string()))?;
         if metadata.is_undecided() {
             // Whether consumers will receive it is known only when the transaction ends.
             let detail = "the entry's transaction, or an earlier one, is still open";
@@ -177,7 +178,8 @@ impl<'a> Topic<'a> {
             is_legacy.then(|| legacy_properties::RawRequest::from_response(&response));
         let body = response.bytes().await.map_err(|error| transient(with_causes(&error)))?;
         if let Some(request) = legacy_request {
-            metadata.properties = legacy_properties::fetch(&request).await.map_err(transient)?;
+            let fetched = legacy_properties::fetch(&request).await;
+            metadata.properties = fetched.map_err(|error| transient(error.to_string()))?;
         }
         Ok((metadata, body.into()))
     }
