@@ -31,9 +31,8 @@ pub(crate) struct DockerConnection {
 impl DockerConnection {
     /// Connects to the engine of `DOCKER_HOST` or of the Docker context, or else to the local one.
     pub(crate) async fn open() -> Result<Self, EnvError> {
-        let failed = |reason: String| EnvError::new("cannot connect to Docker", reason);
-        let endpoint = Endpoint::current().map_err(failed)?;
-        let (docker, version) = connect(&endpoint, CONNECT_TIMEOUT).await.map_err(failed)?;
+        let endpoint = Endpoint::current()?;
+        let (docker, version) = connect(&endpoint, CONNECT_TIMEOUT).await?;
         Ok(Self { docker, version, endpoint })
     }
 }
@@ -53,13 +52,17 @@ pub(crate) fn error_chain(error: &dyn std::error::Error) -> String {
 }
 
 /// Returns a client and the engine's version.
-async fn connect(endpoint: &Endpoint, timeout: Duration) -> Result<(Docker, String), String> {
+async fn connect(endpoint: &Endpoint, timeout: Duration) -> Result<(Docker, String), EnvError> {
     let reason = match tokio::time::timeout(timeout, handshake(endpoint)).await {
         Ok(Ok(connected)) => return Ok(connected),
         Ok(Err(error)) => error_chain(&error),
         Err(_) => format!("no response within {timeout:?}"),
     };
-    Err(format!("{endpoint}: {reason}; {}", remedy(endpoint, &reason)))
+    Err(connection_error(format!("{endpoint}: {reason}; {}", remedy(endpoint, &reason))))
+}
+
+fn connection_error(reason: impl std::fmt::Display) -> EnvError {
+    EnvError::new("cannot connect to Docker", reason)
 }
 
 async fn handshake(endpoint: &Endpoint) -> Result<(Docker, String), Error> {
@@ -127,7 +130,10 @@ mod tests {
         std::fs::write(folder.path().join("ca.pem"), "").expect("written");
         for (certificates, fix) in [(None, "DOCKER_HOST"), (Some(folder.path()), "key.pem")] {
             endpoint.certificates = certificates.map(std::path::Path::to_path_buf);
-            let error = connect(&endpoint, Duration::from_millis(50)).await.expect_err("silent");
+            let error = connect(&endpoint, Duration::from_millis(50))
+                .await
+                .expect_err("silent")
+                .to_string();
             assert!(error.contains("no response within 50ms") && error.contains(fix), "{error}");
         }
     }
