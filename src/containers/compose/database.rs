@@ -10,7 +10,7 @@ use std::path::Path;
 
 use self::files::{MountedFiles, Source, init_files, mounted_files};
 use super::error::ComposeError;
-use super::project::{Project, Service};
+use super::project::{Build, Project, Service};
 use crate::evidence::secrets::{register, register_process};
 use crate::suite::program::ProgramSpec;
 
@@ -88,9 +88,7 @@ impl DatabaseSettings {
     pub(super) fn register_secrets(&self) {
         for server in &self.servers {
             let mut variables = server.service.owned_variables();
-            for (name, value) in server.service.build.iter().flat_map(|build| &build.args) {
-                variables.extend(value.clone().map(|value| (name.clone(), value)));
-            }
+            variables.extend(server.service.build.iter().flat_map(Build::arguments));
             register_process(&[], &variables);
             register(&server.value_of(PASSWORD_VARIABLES).unwrap_or_default());
         }
