@@ -2,10 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::{MetadataRequest, TopicName};
-
 use super::request::{RequestError, send_request};
+use crate::brokers::external::kafka::metadata_request;
 use crate::wait::{self, PollOutcome, WaitError};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -19,10 +17,7 @@ pub(crate) struct Leader {
 }
 
 pub(crate) async fn fetch(address: &str, topic: &str) -> Result<Leader, RequestError> {
-    let name = TopicName(topic.to_owned().into());
-    let request = MetadataRequest::default()
-        .with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(name))]))
-        .with_allow_auto_topic_creation(false);
+    let request = metadata_request(Some(&[topic.to_owned()]));
     let response = send_request(address, request, 9, Duration::from_secs(2)).await?;
     let partitions = || response.topics.iter().flat_map(|metadata| &metadata.partitions);
     let first = partitions().find(|partition| partition.partition_index == 0);

@@ -60,6 +60,6 @@ async fn list_members(address: &str, group: &GroupId) -> Result<Vec<MemberIdenti
     Ok(members.map(|member| identity(member.member_id, member.instance_id)).collect())
 }
 
-fn identity(member_id: StrBytes, instance_id: Option<StrBytes>) -> MemberIdentity {
+pub(super) fn identity(member_id: StrBytes, instance_id: Option<StrBytes>) -> MemberIdentity {
     MemberIdentity::default().with_member_id(member_id).with_group_instance_id(instance_id)
 }

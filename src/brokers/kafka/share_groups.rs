@@ -6,12 +6,10 @@ use std::time::Instant;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::read_share_group_state_request::{PartitionData, ReadStateData};
 use kafka_protocol::messages::{
-    FindCoordinatorRequest, MetadataRequest, ReadShareGroupStateRequest,
-    ReadShareGroupStateResponse, TopicName,
+    FindCoordinatorRequest, ReadShareGroupStateRequest, ReadShareGroupStateResponse,
 };
 use rdkafka::admin::{AlterConfig, ResourceSpecifier};
 
@@ -19,6 +17,7 @@ use super::client::{OffsetRanges, REQUEST_TIMEOUT};
 use super::request::{RequestError, send_request};
 use super::{KafkaObserver, POLL_INTERVAL, admin_options, broker_error};
 use crate::brokers::BrokerError;
+use crate::brokers::external::kafka::metadata_request;
 use crate::evidence::cursor::SharePartitionState;
 use crate::suite::model::{Destination, SubscriptionType};
 use crate::wait::{self, PollOutcome};
@@ -99,10 +98,7 @@ impl KafkaObserver {
 
     /// Share group requests identify a topic by the id in its metadata.
     async fn topic_metadata(&self, topic: &str) -> Result<MetadataResponseTopic, RequestError> {
-        let name = TopicName(topic.to_owned().into());
-        let request = MetadataRequest::default()
-            .with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(name))]))
-            .with_allow_auto_topic_creation(false);
+        let request = metadata_request(Some(&[topic.to_owned()]));
         let response = send_request(&self.bootstrap, request, 12, REQUEST_TIMEOUT).await?;
         let [metadata] = response.topics.as_slice() else {
             return Err(RequestError::Malformed);
