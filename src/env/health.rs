@@ -1,6 +1,7 @@
 //! Measures the runner's scheduling delay and the machine's load, so that overload is not blamed on
 //! the subject.
 
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -88,7 +89,6 @@ pub fn steal_ticks() -> u64 {
 }
 
 /// The time since boot in which CPUs were idle, in clock ticks.
-#[cfg(feature = "servers")]
 pub(crate) fn idle_ticks() -> Option<u64> {
     const IDLE_AND_IOWAIT_COLUMNS: [usize; 2] = [4, 5];
     cpu_ticks(&IDLE_AND_IOWAIT_COLUMNS)
@@ -101,20 +101,20 @@ fn cpu_ticks(columns: &[usize]) -> Option<u64> {
     columns.iter().map(|column| fields.get(*column)?.parse::<u64>().ok()).sum()
 }
 
-#[cfg(feature = "servers")]
 pub(crate) fn cpu_count() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// The peak resident memory of this process in MiB, or 0 if it is unavailable.
 pub fn peak_memory_mb() -> u64 {
-    fs::read_to_string("/proc/self/status")
-        .ok()
-        .and_then(|text| {
-            let line = text.lines().find(|line| line.starts_with("VmHWM:"))?;
-            line.split_whitespace().nth(1)?.parse::<u64>().ok()
-        })
-        .map_or(0, |kib| kib / 1024)
+    peak_memory_kib(Path::new("/proc/self")).map_or(0, |kib| kib / 1024)
+}
+
+/// The peak resident memory of the process with this folder in `/proc`.
+pub(crate) fn peak_memory_kib(folder: &Path) -> Option<u64> {
+    let status = fs::read_to_string(folder.join("status")).ok()?;
+    let value = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
+    value.split_whitespace().next()?.parse().ok()
 }
 
 #[cfg(not(test))]
