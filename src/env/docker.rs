@@ -31,9 +31,7 @@ pub(crate) struct DockerConnection {
 impl DockerConnection {
     /// Connects to the engine of `DOCKER_HOST` or of the Docker context, or else to the local one.
     pub(crate) async fn open() -> Result<Self, EnvError> {
-        let endpoint = Endpoint::current()?;
-        let (docker, version) = connect(&endpoint, CONNECT_TIMEOUT).await?;
-        Ok(Self { docker, version, endpoint })
+        connect(&Endpoint::current()?, CONNECT_TIMEOUT).await
     }
 }
 
@@ -51,8 +49,7 @@ pub(crate) fn error_chain(error: &dyn std::error::Error) -> String {
     message
 }
 
-/// Returns a client and the engine's version.
-async fn connect(endpoint: &Endpoint, timeout: Duration) -> Result<(Docker, String), EnvError> {
+async fn connect(endpoint: &Endpoint, timeout: Duration) -> Result<DockerConnection, EnvError> {
     let reason = match tokio::time::timeout(timeout, handshake(endpoint)).await {
         Ok(Ok(connected)) => return Ok(connected),
         Ok(Err(error)) => error_chain(&error),
@@ -65,12 +62,13 @@ fn connection_error(reason: impl std::fmt::Display) -> EnvError {
     EnvError::new("cannot connect to Docker", reason)
 }
 
-async fn handshake(endpoint: &Endpoint) -> Result<(Docker, String), Error> {
+async fn handshake(endpoint: &Endpoint) -> Result<DockerConnection, Error> {
     // Engines refuse API versions that are too old or too new for them.
     let docker = client(endpoint)?.negotiate_version().await?;
     let response = docker.version().await?;
     let version = response.version.unwrap_or_default();
-    Ok((docker, format!("{version} (API {})", response.api_version.unwrap_or_default())))
+    let version = format!("{version} (API {})", response.api_version.unwrap_or_default());
+    Ok(DockerConnection { docker, version, endpoint: endpoint.clone() })
 }
 
 fn client(endpoint: &Endpoint) -> Result<Docker, Error> {

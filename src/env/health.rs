@@ -2,8 +2,7 @@
 //! the subject.
 
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
@@ -17,13 +16,7 @@ const MIN_GAP: Duration = Duration::from_micros(MIN_GAP_US);
 /// run's tasks do not delay it.
 #[derive(Debug)]
 pub struct HealthMonitor {
-    shared: Arc<Shared>,
-}
-
-#[derive(Debug)]
-struct Shared {
-    stop: AtomicBool,
-    gaps: Mutex<Vec<TickGap>>,
+    gaps: Arc<Mutex<Vec<TickGap>>>,
 }
 
 /// A late tick, which means that the runner was not scheduled for a while.
@@ -37,38 +30,32 @@ pub struct TickGap {
 
 impl HealthMonitor {
     pub fn start() -> Self {
-        let shared =
-            Arc::new(Shared { stop: AtomicBool::new(false), gaps: Mutex::new(Vec::new()) });
-        let for_thread = Arc::clone(&shared);
+        let gaps = Arc::new(Mutex::new(Vec::new()));
+        let for_thread = Arc::downgrade(&gaps);
         let builder = thread::Builder::new().name(String::from("health"));
         if let Err(error) = builder.spawn(move || record_gaps(&for_thread)) {
             tracing::warn!(%error, "cannot start the health monitor thread");
         }
-        Self { shared }
+        Self { gaps }
     }
 
     /// The gaps that ended at or after `since`, in order.
     pub fn gaps_since(&self, since: Instant) -> Vec<TickGap> {
-        let gaps = self.shared.gaps.lock().unwrap_or_else(PoisonError::into_inner);
+        let gaps = self.gaps.lock().unwrap_or_else(PoisonError::into_inner);
         gaps.iter().filter(|gap| gap.ended >= since).copied().collect()
     }
 }
 
-impl Drop for HealthMonitor {
-    fn drop(&mut self) {
-        self.shared.stop.store(true, Ordering::Relaxed);
-    }
-}
-
-fn record_gaps(shared: &Shared) {
+/// Ends when the monitor is dropped.
+fn record_gaps(gaps: &Weak<Mutex<Vec<TickGap>>>) {
     let mut last_tick = Instant::now();
-    while !shared.stop.load(Ordering::Relaxed) {
+    while let Some(gaps) = gaps.upgrade() {
         crate::wait::sleep_blocking(TICK_INTERVAL);
         let now = Instant::now();
         let length = now.duration_since(last_tick).saturating_sub(TICK_INTERVAL);
         if length >= MIN_GAP {
             let gap = TickGap { ended: now, length };
-            shared.gaps.lock().unwrap_or_else(PoisonError::into_inner).push(gap);
+            gaps.lock().unwrap_or_else(PoisonError::into_inner).push(gap);
         }
         last_tick = now;
     }

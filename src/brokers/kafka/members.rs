@@ -3,14 +3,14 @@
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::{
-    ApiKey, ApiVersionsRequest, ConsumerGroupDescribeRequest, DescribeGroupsRequest,
-    FindCoordinatorRequest, GroupId, LeaveGroupRequest,
+    ApiKey, ConsumerGroupDescribeRequest, DescribeGroupsRequest, FindCoordinatorRequest, GroupId,
+    LeaveGroupRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 
 use super::client::REQUEST_TIMEOUT;
 use super::request::{RequestError, send_request};
-use super::version::offers;
+use super::version::{api_versions, offers};
 
 /// Returns how many members the coordinator removed.
 pub(crate) async fn evict(bootstrap: &str, group: &str) -> Result<u32, RequestError> {
@@ -50,7 +50,7 @@ async fn list_members(address: &str, group: &GroupId) -> Result<Vec<MemberIdenti
         return Ok(classic_members);
     }
     // A group with `group.protocol=consumer` has its own request, which not every server has.
-    let apis = send_request(address, ApiVersionsRequest::default(), 0, REQUEST_TIMEOUT).await?;
+    let apis = api_versions(address).await?;
     if !offers(&apis, ApiKey::ConsumerGroupDescribe, 0) {
         return Ok(Vec::new());
     }

@@ -214,7 +214,8 @@ impl Broker for KafkaObserver {
     }
 
     async fn ask(&self) -> Result<String, BrokerError> {
-        let summary = version::summarize_api_versions(&self.bootstrap).await;
+        let response = version::api_versions(&self.bootstrap).await;
+        let summary = response.and_then(|response| version::summarize(&response));
         summary.map_err(|error| broker_error("read the API versions", &error))
     }
 

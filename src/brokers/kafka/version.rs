@@ -62,10 +62,8 @@ fn parse_jar(line: &str) -> Option<Jar<'_>> {
     (is_hash && is_version && !has_classifier).then_some(Jar { is_server, name, version, sha256 })
 }
 
-/// Sends ApiVersions and summarises the response, for example `api keys: 66, highest 92`.
-pub(super) async fn summarize_api_versions(address: &str) -> Result<String, RequestError> {
-    let response = send_request(address, ApiVersionsRequest::default(), 0, REQUEST_TIMEOUT).await?;
-    summarize(&response)
+pub(super) async fn api_versions(address: &str) -> Result<ApiVersionsResponse, RequestError> {
+    send_request(address, ApiVersionsRequest::default(), 0, REQUEST_TIMEOUT).await
 }
 
 /// The key of each API, and its versions.
@@ -73,8 +71,7 @@ pub(crate) type ServedVersions = Vec<(i16, RangeInclusive<i16>)>;
 
 /// `None` if the broker does not respond.
 pub(crate) async fn served_versions(address: &str) -> Option<ServedVersions> {
-    let response = send_request(address, ApiVersionsRequest::default(), 0, REQUEST_TIMEOUT).await;
-    let apis = response.ok()?.api_keys;
+    let apis = api_versions(address).await.ok()?.api_keys;
     Some(apis.iter().map(|api| (api.api_key, api.min_version..=api.max_version)).collect())
 }
 
@@ -84,7 +81,8 @@ pub(super) fn offers(response: &ApiVersionsResponse, key: ApiKey, version: i16) 
     api.is_some_and(|api| (api.min_version..=api.max_version).contains(&version))
 }
 
-fn summarize(response: &ApiVersionsResponse) -> Result<String, RequestError> {
+/// For example `api keys: 66, highest 92`.
+pub(super) fn summarize(response: &ApiVersionsResponse) -> Result<String, RequestError> {
     if response.error_code != 0 {
         return Err(RequestError::ApiVersions);
     }

@@ -81,9 +81,9 @@ impl MessageSchema {
                 schema.patch(&bytes, value)
             }
             (Format::Protobuf(schema), Some(Annotation::Original(bytes))) => {
-                schema.patch(&bytes, value)
+                protobuf::patch(&schema.message, &bytes, value)
             }
-            (Format::Protobuf(schema), _) => schema.encode(value),
+            (Format::Protobuf(schema), _) => protobuf::encode(&schema.message, value),
             (Format::Json(_) | Format::Text, _) => Ok(text.to_vec()),
         }
     }
@@ -140,7 +140,7 @@ impl MessageSchema {
         let decode = |body: &'a [u8]| {
             let decoded = match &self.format {
                 Format::Avro(schema) => schema.decode(body),
-                Format::Protobuf(schema) => schema.decode(body, purpose),
+                Format::Protobuf(schema) => protobuf::decode(&schema.message, body, purpose),
                 Format::Json(_) | Format::Text => Err(Mismatch::new("must be text in UTF-8")),
             };
             decoded.map(|value| (value, body)).map_err(|mismatch| self.misfit(mismatch))

@@ -14,24 +14,19 @@ const PRIMITIVES: [&str; 8] =
     ["null", "boolean", "int", "long", "float", "double", "bytes", "string"];
 const COMPLEX_TYPES: [&str; 6] = ["record", "error", "enum", "fixed", "array", "map"];
 
-pub(super) struct Linked {
-    pub schema: Value,
-    /// The file's own text, if the schema needs no other file.
-    pub text: String,
-}
-
 struct Linker {
     catalog: Catalog,
     /// The outline of each type that is defined so far, by full name.
     defined: BTreeMap<String, Value>,
 }
 
+/// Returns the text and its JSON. The text is the file's own, if the schema needs no other file.
 /// `type_name` selects one of the file's types, and may lack its namespace.
 pub(super) fn link(
     file: &Path,
     type_name: Option<&str>,
     folders: &[PathBuf],
-) -> Result<Linked, LoadError> {
+) -> Result<(String, Value), LoadError> {
     let (text, written) = read_schema(file)?;
     if written["schema"].is_string() && written["type"].is_null() {
         return Err(LoadError::RegistryResponse);
@@ -43,7 +38,7 @@ pub(super) fn link(
     };
     Linker { catalog, defined: BTreeMap::new() }.link(&mut schema, "", 0)?;
     let text = if schema == written { text } else { schema.to_string() };
-    Ok(Linked { schema, text })
+    Ok((text, schema))
 }
 
 fn select(full_names: &[&str], name: &str) -> Result<Value, LoadError> {

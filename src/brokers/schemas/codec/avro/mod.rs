@@ -35,7 +35,7 @@ pub(super) struct AvroSchema {
 
 /// The schema of a file, with the definitions that it needs from other files.
 pub(crate) fn linked_schema(file: &Path) -> Result<Value, LoadError> {
-    link::link(file, None, &[]).map(|linked| linked.schema)
+    link::link(file, None, &[]).map(|(_, schema)| schema)
 }
 
 impl AvroSchema {
@@ -44,8 +44,8 @@ impl AvroSchema {
         type_name: Option<&str>,
         folders: &[PathBuf],
     ) -> Result<Self, LoadError> {
-        let linked = link::link(file, type_name, folders)?;
-        Ok(Self { text: linked.text, types: Types::parse(linked.schema)? })
+        let (text, schema) = link::link(file, type_name, folders)?;
+        Ok(Self { text, types: Types::parse(schema)? })
     }
 
     /// Without an `encoding`, the message's own strings must show it.

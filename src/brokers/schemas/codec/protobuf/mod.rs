@@ -19,20 +19,21 @@ use std::path::{Path, PathBuf};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use prost_reflect::{FileDescriptor, MessageDescriptor};
-use serde_json::{Value, json};
+use serde_json::json;
 
 pub(crate) use self::compile::compile;
-pub(super) use self::read::Purpose;
+pub(super) use self::patch::patch;
+pub(super) use self::read::{Purpose, decode};
+pub(super) use self::write::encode;
 use super::error::LoadError;
 use super::files::SchemaFile;
-use super::mismatch::Mismatch;
 
 /// A registry has these files already.
 const BUILT_IN: [&str; 3] = ["google/protobuf/", "google/type/", "confluent/"];
 
 #[derive(Debug)]
 pub(super) struct ProtobufSchema {
-    message: MessageDescriptor,
+    pub message: MessageDescriptor,
     /// By name, the descriptors of files with an edition, before they were converted.
     originals: BTreeMap<String, Vec<u8>>,
 }
@@ -55,19 +56,6 @@ impl ProtobufSchema {
             files.retain(|file| !imported.contains(file));
         }
         Ok(Self { message: find_message(&files, name)?, originals: set.originals })
-    }
-
-    pub(super) fn encode(&self, value: &Value) -> Result<Vec<u8>, Mismatch> {
-        write::encode(&self.message, value)
-    }
-
-    /// Encodes a value that was decoded from `original` and then edited.
-    pub(super) fn patch(&self, original: &[u8], value: &Value) -> Result<Vec<u8>, Mismatch> {
-        patch::patch(&self.message, original, value)
-    }
-
-    pub(super) fn decode(&self, bytes: &[u8], purpose: Purpose) -> Result<Value, Mismatch> {
-        read::decode(&self.message, bytes, purpose)
     }
 
     /// The message's place in its file.
