@@ -7,7 +7,6 @@ mod values;
 
 use serde_json::{Value, json};
 
-use super::codec::error::Misfit;
 use super::*;
 
 const AVRO: &str = "order.avsc";
