@@ -55,8 +55,8 @@ pub(crate) struct ChaosArguments {
     /// Inject only these kinds of fault, separated by commas. Defaults to all that apply.
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = fault_kind_parser())]
     faults: Vec<StepKind>,
-    /// Give a service's events these properties, separated by commas. The schedule stays the same.
-    #[arg(long, value_name = "PROPERTIES", value_delimiter = ',', value_parser = property_parser())]
+    /// Give a service's events these variations, separated by commas. The schedule stays the same.
+    #[arg(long, value_name = "VARIATIONS", value_delimiter = ',', value_parser = property_parser())]
     traffic: Vec<Property>,
     /// Schedule this many faults. Defaults to 30, or to more in a long run.
     #[arg(long, value_name = "N")]
@@ -311,7 +311,7 @@ fn fault_kind_parser() -> impl TypedValueParser<Value = StepKind> {
 
 fn property_parser() -> impl TypedValueParser<Value = Property> {
     PossibleValuesParser::new(Property::IN_CHAOS.map(Property::name))
-        .try_map(|name: String| Property::named(&name).ok_or("unknown property"))
+        .try_map(|name: String| Property::named(&name).ok_or("unknown variation"))
 }
 
 fn parse_milliseconds(text: &str) -> Result<u64, &'static str> {
