@@ -27,6 +27,7 @@ pub mod crash_map;
 pub(crate) mod diagnosis;
 mod facts;
 pub(crate) mod fault_free;
+pub(crate) mod grounds;
 mod hang;
 mod idle_member;
 mod known_issues;

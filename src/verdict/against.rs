@@ -1,6 +1,8 @@
 //! Combines the trials of each scenario under `try --against`. Only what worked before, and twice
 //! does not now, is a failure.
 
+use std::collections::BTreeMap;
+
 use super::CellReport;
 use crate::checks::FindingResult;
 use crate::names::{Cause, Outcome};
@@ -9,6 +11,8 @@ use crate::plan::trial::Trial;
 
 /// The outcome of one trial, and the cause if it is inconclusive.
 type TrialResult = (Outcome, Option<Cause>);
+/// By cell id, how the old version fared.
+type Summaries = BTreeMap<String, &'static str>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Conclusion {
@@ -54,11 +58,19 @@ fn conclude(old: &[Outcome], repeated: Option<TrialResult>) -> Conclusion {
 }
 
 /// Returns one cell and one report for each scenario. `reports` is in the order of `cells`.
-pub(crate) fn combine(cells: &[Cell], reports: Vec<CellReport>) -> (Vec<Cell>, Vec<CellReport>) {
+pub(crate) fn combine(
+    cells: &[Cell],
+    reports: Vec<CellReport>,
+) -> (Vec<Cell>, Vec<CellReport>, Summaries) {
+    let mut summaries = Summaries::new();
     let (mut shown, others): (Vec<_>, Vec<_>) =
         cells.iter().zip(reports).partition(|(cell, _)| cell.trial() == Trial::New);
     if shown.is_empty() {
-        return others.into_iter().map(|(cell, old)| (cell.clone(), unusable(old))).unzip();
+        let (cells, reports) = others
+            .into_iter()
+            .map(|(cell, old)| (cell.clone(), unusable(old, &mut summaries)))
+            .unzip();
+        return (cells, reports, summaries);
     }
     for (cell, report) in &mut shown {
         let trial = |wanted: Trial| {
@@ -67,23 +79,31 @@ pub(crate) fn combine(cells: &[Cell], reports: Vec<CellReport>) -> (Vec<Cell>, V
         };
         let old = Vec::from_iter([Trial::Old, Trial::OldAgain].into_iter().filter_map(trial));
         if !others.is_empty() && may_be_regression(report) {
-            compare(report, &old, trial(Trial::NewAgain));
+            let summary = compare(report, &old, trial(Trial::NewAgain));
+            summaries.insert(cell.id.clone(), summary);
         }
     }
-    shown.into_iter().map(|(cell, report)| (cell.clone(), report)).unzip()
+    let (cells, reports) = shown.into_iter().map(|(cell, report)| (cell.clone(), report)).unzip();
+    (cells, reports, summaries)
 }
 
 /// The run has ended before the new version started.
-fn unusable(mut old: CellReport) -> CellReport {
+fn unusable(mut old: CellReport, summaries: &mut Summaries) -> CellReport {
     if may_be_regression(&old) {
-        old.reason = format!("the old version does not work: {}", old.reason);
+        let summary = "the old version does not work";
+        old.reason = format!("{summary}: {}", old.reason);
+        summaries.insert(old.id.clone(), summary);
     }
     old.outcome = Outcome::Inconclusive;
     old.cause = old.cause.or(Some(Cause::BaselineFailed));
     old
 }
 
-fn compare(new: &mut CellReport, old: &[&CellReport], repeated: Option<&CellReport>) {
+fn compare(
+    new: &mut CellReport,
+    old: &[&CellReport],
+    repeated: Option<&CellReport>,
+) -> &'static str {
     let outcomes = Vec::from_iter(old.iter().map(|trial| outcome_of_old(trial)));
     let has_failed = new.outcome == Outcome::Fail;
     let (outcome, summary) = match conclude(&outcomes, repeated.map(result_of)) {
@@ -107,6 +127,7 @@ fn compare(new: &mut CellReport, old: &[&CellReport], repeated: Option<&CellRepo
             new.histories.push(history.clone());
         }
     }
+    summary
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use super::chaos::NearestFault;
+use super::grounds::LocatedGround;
 use super::pass_rate::Repetitions;
 use super::unit::JudgedUnits;
 use super::{CellReport, FaultReport, RunReport};
@@ -23,6 +24,9 @@ pub(crate) struct CellNotes {
     pub(crate) caveats: Vec<Caveat>,
     /// With their answers, the checks of the subject would pass.
     pub(crate) questions: BTreeSet<Question>,
+    pub(crate) ground: Option<LocatedGround>,
+    /// Under `try --against`, how the old version fared in a scenario that did not pass.
+    pub(crate) old_version: Option<&'static str>,
 }
 
 impl CellNotes {
@@ -37,6 +41,7 @@ impl CellNotes {
             nearest_fault: failed_subject.and_then(|unit| unit.details.nearest_fault.clone()),
             caveats: caveats.cloned().collect(),
             questions: super::questions::of_cell(cell, units),
+            ..Self::default()
         }
     }
 }

@@ -32,7 +32,7 @@ pub(crate) fn judge_with_notes(
 ) -> (RunReport, NotesByCell) {
     let units = judge_units(plan, run, source, |_| true);
     let trials = plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect();
-    let (planned, mut cells) = against::combine(&plan.cells, trials);
+    let (planned, mut cells, old_versions) = against::combine(&plan.cells, trials);
     for cell in &mut cells {
         if cell.histories.iter().any(|history| source.compressed_file(&history.unit).is_some()) {
             truncate_event_lists(cell);
@@ -40,7 +40,12 @@ pub(crate) fn judge_with_notes(
     }
     let mut notes = NotesByCell::new();
     for (cell, report) in planned.iter().zip(&cells) {
-        notes.insert(cell.id.clone(), CellNotes::of(cell, &units, report.outcome));
+        let cell_notes = CellNotes {
+            ground: super::grounds::of_cell(cell, report, &units),
+            old_version: old_versions.get(&cell.id).copied(),
+            ..CellNotes::of(cell, &units, report.outcome)
+        };
+        notes.insert(cell.id.clone(), cell_notes);
     }
     let report = RunReport {
         version: REPORT_VERSION,

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{UnitFacts, can_slice};
+use super::grounds::Ground;
 use super::liveness::{UnfinishedWork, WorkState};
 use super::metrics::{self, EventCounters};
 use super::races::{self, Pending};
@@ -212,7 +213,8 @@ impl<'a> JudgedUnit<'a> {
             .iter()
             .find(|finding| is_failed(finding) && finding.check == AlwaysOn::LinksOnly.name());
         if let Some(finding) = proxy_bypass {
-            self.problems.push(EvidenceProblem::new(Cause::Environment, describe_finding(finding)));
+            let problem = EvidenceProblem::new(Cause::Environment, describe_finding(finding));
+            self.problems.push(problem.with_ground(Ground::ProxyBypass(finding.clone())));
         }
         let has_failed_during_cut = is_lost_during_cut(self.unit, &self.faults, marks)
             && self.findings.iter().any(is_failed);
@@ -385,7 +387,8 @@ impl<'a> JudgedUnit<'a> {
                 .and_then(|history| settle_step_done(history, SettleStep::Expected));
             let cause =
                 if settled == Some(false) { Cause::Deadline } else { Cause::NothingExamined };
-            return Some(EvidenceProblem::new(cause, describe_finding(finding)));
+            let problem = EvidenceProblem::new(cause, describe_finding(finding));
+            return Some(problem.with_ground(Ground::UndecidedCheck(finding.clone())));
         }
         let work = self.stalled.as_ref()?;
         if !self.unit.scope.drained || self.failed_findings().next().is_some() {

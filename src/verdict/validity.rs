@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::grounds::Ground;
 use super::{FaultReport, chaos, self_reports};
 use crate::checks::queries::{role_of, settle_step_done, settle_step_result};
 use crate::checks::{Pin, PinSubject, format_fault};
@@ -24,11 +25,17 @@ pub(super) struct EvidenceProblem {
     pub reason: String,
     /// Nothing went wrong, but something was not observed. A timeout can explain that.
     pub is_missing_evidence: bool,
+    /// Set if there is more to know than the cause and the reason.
+    pub ground: Option<Box<Ground>>,
 }
 
 impl EvidenceProblem {
     pub(super) fn new(cause: Cause, reason: impl Into<String>) -> Self {
-        Self { cause, reason: reason.into(), is_missing_evidence: false }
+        Self { cause, reason: reason.into(), is_missing_evidence: false, ground: None }
+    }
+
+    pub(super) fn with_ground(self, ground: Ground) -> Self {
+        Self { ground: Some(Box::new(ground)), ..self }
     }
 
     /// Whether the evidence itself is invalid, so that not even a failed check counts.
@@ -272,7 +279,11 @@ fn full_disks(history: &History) -> Vec<EvidenceProblem> {
 
 fn recorded_error(event: &Event) -> Option<EvidenceProblem> {
     let Event::Trouble { cause, place, detail } = event else { return None };
-    Some(EvidenceProblem::new(*cause, format!("{place}: {detail}")))
+    let problem = EvidenceProblem::new(*cause, format!("{place}: {detail}"));
+    if place == "program" && *cause == Cause::NothingExamined {
+        return Some(problem.with_ground(Ground::UnusableService(detail.clone())));
+    }
+    Some(problem)
 }
 
 /// Each server must run at every inspection, and may only be restarted by a fault.

@@ -109,7 +109,7 @@ impl Exploration {
             |cell: &Cell| finished.plan.cell_of_trial(Trial::NewAgain, cell.name()).is_some();
         let (cells, trials): (Vec<Cell>, Vec<CellReport>) =
             finished.judge(is_repeated).into_iter().unzip();
-        let (_, reports) = combine(&cells, trials);
+        let (_, reports, _) = combine(&cells, trials);
         if reports.iter().any(|report| report.outcome == Outcome::Fail) {
             return Ok(None);
         }
