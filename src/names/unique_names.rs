@@ -5,6 +5,21 @@
 pub(crate) struct UniqueNames(pub(crate) Vec<(String, &'static str)>);
 
 impl UniqueNames {
+    /// The source topics and groups of the run's units that a text quotes, in a generated suite.
+    pub(crate) fn quoted_in(text: &str, run_id: &str) -> Self {
+        let run_tag = format!("ap-{run_id}-");
+        let mut names = Vec::new();
+        for rest in text.split(run_tag.as_str()).skip(1) {
+            let unit = String::from_iter(rest.chars().take_while(char::is_ascii_alphanumeric));
+            let tag = format!("{run_tag}{unit}");
+            names.push((format!("persistent://public/{tag}/orders"), "{topic}"));
+            names.push((format!("public/{tag}/orders"), "{topic}"));
+            names.push((format!("{tag}-orders"), "{topic}"));
+            names.push((format!("{tag}-work"), "{group}"));
+        }
+        Self(names)
+    }
+
     /// The spelling of a text that is the same in every unit.
     pub(crate) fn normalize(&self, text: &str) -> String {
         let mut normalized = text.to_owned();
@@ -31,6 +46,13 @@ pub(crate) fn split_around<'a>(name: &'a str, part: &str) -> Option<(&'a str, &'
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_names_of_this_run_are_found_in_a_quotation() {
+        let text = "ap-7-u005-work may not read ap-7-u005-orders.DLT or ap-8-u005-orders";
+        let normalized = UniqueNames::quoted_in(text, "7").normalize(text);
+        assert_eq!(normalized, "{group} may not read {topic}.DLT or ap-8-u005-orders");
+    }
 
     #[test]
     fn a_name_is_replaced_wherever_it_is() {

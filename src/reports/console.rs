@@ -6,7 +6,7 @@ use std::io::IsTerminal;
 use std::path::Path;
 
 use super::service::page;
-use super::service::sections::Detail;
+use super::service::sections::{Detail, UNLIMITED};
 use super::text::{self, escape_line, escape_short};
 use super::{
     HTML_FILE, JSON_FILE, JUNIT_FILE, RunDetails, SUMMARY_FILE, control_kinds, crash_map, notices,
@@ -122,7 +122,8 @@ fn render_cells(
     if let Some(result) = service {
         let findings = result.findings.iter().map(|one| result.finding_section(one, Detail::Brief));
         let risks = result.risks.iter().map(|risk| risk.section(Detail::Brief));
-        let sections = findings.chain(risks).chain([result.coverage_section(Detail::Brief)]);
+        let sections =
+            findings.chain(risks).chain([result.coverage_section(Detail::Full, UNLIMITED)]);
         lines.push(page::lay_out(&Vec::from_iter(sections), Detail::Brief, style));
     } else {
         lines.push(String::new());
@@ -220,16 +221,10 @@ fn footer(report: &RunReport, output_dir: &Path) -> Vec<String> {
 fn summary_line(report: &RunReport) -> String {
     let summary = &report.summary;
     let mut line = format!("{}; cells: {}", wording::headline(report), summary.cells);
-    for (count, outcome) in [
-        (summary.pass, "pass"),
-        (summary.fail, "fail"),
-        (summary.inconclusive, "inconclusive"),
-        (summary.known, "known"),
-        (summary.unsupported, "unsupported"),
-    ] {
-        if count > 0 {
-            let _ = write!(line, ", {count} {outcome}");
-        }
+    let mut counts = wording::outcome_counts(report, 0);
+    counts.sort_by_key(|(outcome, _)| *outcome != Outcome::Pass);
+    for (outcome, count) in counts {
+        let _ = write!(line, ", {count} {outcome}");
     }
     if let Some(reason) = wording::early_end_reason(report) {
         let _ = write!(line, " ({reason})");

@@ -33,8 +33,11 @@ pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> Stri
         parts.extend(section("Risks and warnings", risks_and_warnings(report)));
     }
     parts.extend(section("Expected losses observed", expected_losses(report)));
-    parts.extend(section("Known deviations", known_deviations(report)));
-    parts.extend(section("Version-specific expectations", expectations(report)));
+    let known = cell_items(report, |one| one.known.iter().map(wording::known_deviation).collect());
+    parts.extend(section("Known deviations", known));
+    let expectations =
+        cell_items(report, |one| one.expectations.iter().map(wording::expectation).collect());
+    parts.extend(section("Version-specific expectations", expectations));
     if diagnostics.service.is_none() {
         parts.extend(section("Unsupported", unsupported_cells(report)));
         parts.extend(section("Negative controls", controls(report)));
@@ -195,21 +198,10 @@ fn expected_losses(report: &RunReport) -> Vec<String> {
     report.cells.iter().filter_map(describe).collect()
 }
 
-/// Every known deviation whose version range includes a cell, whether or not it was observed.
-fn known_deviations(report: &RunReport) -> Vec<String> {
+fn cell_items(report: &RunReport, texts_of: fn(&CellReport) -> Vec<String>) -> Vec<String> {
     let mut lines = Vec::new();
     for cell in &report.cells {
-        let deviations = cell.known.iter().map(wording::known_deviation);
-        lines.extend(deviations.map(|deviation| cell_item(&cell.id, &deviation)));
-    }
-    lines
-}
-
-fn expectations(report: &RunReport) -> Vec<String> {
-    let mut lines = Vec::new();
-    for cell in &report.cells {
-        let expectations = cell.expectations.iter().map(wording::expectation);
-        lines.extend(expectations.map(|expectation| cell_item(&cell.id, &expectation)));
+        lines.extend(texts_of(cell).iter().map(|text| cell_item(&cell.id, text)));
     }
     lines
 }

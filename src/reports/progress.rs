@@ -27,8 +27,8 @@ const REDRAW_INTERVAL: Duration = Duration::from_millis(250);
 /// `wide_msg` is truncated at the edge of the terminal.
 const SPINNER_TEMPLATE: &str = "{spinner} {elapsed} {wide_msg}";
 /// `prefix` is the time left, once there is an estimate.
-const OVERALL_TEMPLATE: &str = "{pos}/{len} units, {prefix}{wide_msg}\n{wide_bar}";
-const OVERALL_TEMPLATE_WITHOUT_ETA: &str = "{pos}/{len} units, {wide_msg}\n{wide_bar}";
+const OVERALL_TEMPLATE: &str = "{percent}% done, {prefix}{wide_msg}\n{wide_bar}";
+const OVERALL_TEMPLATE_WITHOUT_ETA: &str = "{percent}% done, {wide_msg}\n{wide_bar}";
 
 /// A step of the run that is shown to the user as it happens.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,16 +98,6 @@ pub enum UnitEnding {
     Cancelled,
 }
 
-/// What an event does on a terminal. Each worker, server and unit has a spinner, found by name.
-enum TerminalAction<'a> {
-    UpdateSpinner(&'a str),
-    FinishSpinner(&'a str),
-    /// Removes the spinner without printing a line.
-    RemoveSpinner(&'a str),
-    PrintLine,
-    PrintVerdict(&'a CellVerdict),
-}
-
 impl ProgressEvent {
     /// The event as one line, with secrets redacted and control characters escaped.
     pub fn line(&self) -> String {
@@ -171,29 +161,6 @@ impl ProgressEvent {
             | Self::CleaningUp => false,
         }
     }
-
-    fn terminal_action(&self) -> TerminalAction<'_> {
-        match self {
-            Self::WorkerBuilding { worker: name }
-            | Self::ServerStarting { server: name }
-            | Self::UnitStarted { unit: name, .. }
-            | Self::UnitPhase { unit: name, .. }
-            | Self::UnitStatus { unit: name, .. }
-            | Self::FaultStruck { unit: name, .. } => TerminalAction::UpdateSpinner(name),
-            // The verdict of the unit's cell follows.
-            Self::UnitEnded { unit, ending: UnitEnding::Recorded, .. } => {
-                TerminalAction::RemoveSpinner(unit)
-            }
-            Self::WorkerBuilt { worker: name, .. }
-            | Self::ServerReady { server: name, .. }
-            | Self::ServerFailed { server: name, .. }
-            | Self::UnitEnded { unit: name, .. } => TerminalAction::FinishSpinner(name),
-            Self::PlanReady { .. } | Self::CleaningUp | Self::Note { .. } => {
-                TerminalAction::PrintLine
-            }
-            Self::CellJudged { verdict } => TerminalAction::PrintVerdict(verdict),
-        }
-    }
 }
 
 /// Displays progress events. The tasks of a run share it by reference.
@@ -239,15 +206,21 @@ impl Progress {
 
     /// Shows one event. Write errors are ignored: progress is not evidence and must not fail a run.
     pub fn show(&self, event: &ProgressEvent) {
+        self.show_as(event, Some(event.line()));
+    }
+
+    /// `line` is already escaped. Without one, the event only moves the progress bars.
+    pub(crate) fn show_as(&self, event: &ProgressEvent, line: Option<String>) {
         let is_transient =
             matches!(event, ProgressEvent::UnitStatus { status, .. } if !status.is_logged());
         match &mut *self.lock() {
             ProgressOutput::LinePerEvent(_) | ProgressOutput::MainEvents(_) if is_transient => {}
             ProgressOutput::MainEvents(_) if !event.is_main_event() => {}
             ProgressOutput::LinePerEvent(writer) | ProgressOutput::MainEvents(writer) => {
-                let _ = writeln!(writer, "{}", event.line()).and_then(|()| writer.flush());
+                let Some(line) = line else { return };
+                let _ = writeln!(writer, "{line}").and_then(|()| writer.flush());
             }
-            ProgressOutput::Terminal(bars) => bars.update(event),
+            ProgressOutput::Terminal(bars) => bars.update(event, line),
             ProgressOutput::Quiet => {}
         }
     }
@@ -298,29 +271,42 @@ impl TerminalBars {
         }
     }
 
-    fn update(&mut self, event: &ProgressEvent) {
-        match event.terminal_action() {
-            TerminalAction::UpdateSpinner(name) => {
-                let spinner = self.spinners.entry(name.to_owned()).or_insert_with(|| {
+    /// Each worker, server and unit has a spinner, found by name.
+    fn update(&mut self, event: &ProgressEvent, line: Option<String>) {
+        let printed = match event {
+            ProgressEvent::WorkerBuilding { worker: name }
+            | ProgressEvent::ServerStarting { server: name }
+            | ProgressEvent::UnitStarted { unit: name, .. }
+            | ProgressEvent::UnitPhase { unit: name, .. }
+            | ProgressEvent::UnitStatus { unit: name, .. }
+            | ProgressEvent::FaultStruck { unit: name, .. } => {
+                let spinner = self.spinners.entry(name.clone()).or_insert_with(|| {
                     let spinner = ProgressBar::new_spinner();
                     spinner.set_style(bar_style(SPINNER_TEMPLATE));
                     let spinner = self.display.insert_before(&self.overall, spinner);
                     spinner.enable_steady_tick(REDRAW_INTERVAL);
                     spinner
                 });
-                spinner.set_message(event.line());
+                spinner.set_message(line.unwrap_or_else(|| spinner.message()));
+                None
             }
-            TerminalAction::FinishSpinner(name) => {
+            // The verdict of the unit's cell follows.
+            ProgressEvent::UnitEnded { unit, ending: UnitEnding::Recorded, .. } => {
+                self.remove_spinner(unit);
+                None
+            }
+            ProgressEvent::WorkerBuilt { worker: name, .. }
+            | ProgressEvent::ServerReady { server: name, .. }
+            | ProgressEvent::ServerFailed { server: name, .. }
+            | ProgressEvent::UnitEnded { unit: name, .. } => {
                 self.remove_spinner(name);
-                let _ = self.display.println(event.line());
+                line
             }
-            TerminalAction::RemoveSpinner(name) => self.remove_spinner(name),
-            TerminalAction::PrintVerdict(verdict) => {
-                let _ = self.display.println(verdict.line(self.style));
-            }
-            TerminalAction::PrintLine => {
-                let _ = self.display.println(event.line());
-            }
+            ProgressEvent::CellJudged { verdict } => Some(verdict.line(self.style)),
+            _ => line,
+        };
+        if let Some(printed) = printed {
+            let _ = self.display.println(printed);
         }
         self.update_overall(event);
     }

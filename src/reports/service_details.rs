@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use super::service::evidence::subject_of;
 use super::text::{escape_line, escape_line_max};
 use super::{logs, wording};
 use crate::erased;
@@ -78,11 +79,6 @@ fn plan_with_services(dir: &Path, shard: &str) -> Option<Plan> {
         return None;
     }
     erased::from_json(&text).ok()
-}
-
-fn subject_of<'a>(plan: &'a Plan, cell: &CellReport) -> Option<&'a Unit> {
-    let planned = plan.cells.iter().find(|planned| planned.id == cell.id)?;
-    plan.units.iter().find(|unit| unit.id == planned.subject)
 }
 
 /// The image and the command of the consumer, or else of another service.

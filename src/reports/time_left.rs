@@ -76,7 +76,7 @@ impl TimeLeft {
         }
         let left = format_clock(self.estimate(now)?.as_secs());
         self.last_logged = now;
-        Some(format!("{}/{} units, about {left} left", self.took_ms.len(), self.planned_ms.len()))
+        Some(format!("about {left} left"))
     }
 }
 
@@ -117,7 +117,7 @@ mod tests {
     fn a_log_gets_a_line_once_a_minute_if_enough_units_have_ended() {
         assert_eq!(run(3, &[10, 90]).line_if_due(NOW), None);
         let mut time_left = run(5, &[10, 90]);
-        assert_eq!(time_left.line_if_due(NOW).as_deref(), Some("5/7 units, about 2:10 left"));
+        assert_eq!(time_left.line_if_due(NOW).as_deref(), Some("about 2:10 left"));
         assert_eq!(time_left.line_if_due(NOW + LOG_INTERVAL / 2), None);
     }
 }

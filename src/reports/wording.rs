@@ -66,6 +66,19 @@ pub(super) fn count_not_run(report: &RunReport) -> u64 {
     report.cells.iter().filter(|cell| was_not_run(report, cell)).count() as u64
 }
 
+/// The outcomes that occur, worst first. `not_run` cells do not count as inconclusive.
+pub(super) fn outcome_counts(report: &RunReport, not_run: u64) -> Vec<(Outcome, u64)> {
+    let summary = &report.summary;
+    let counts = [
+        (Outcome::Fail, summary.fail),
+        (Outcome::Inconclusive, summary.inconclusive.saturating_sub(not_run)),
+        (Outcome::Known, summary.known),
+        (Outcome::Unsupported, summary.unsupported),
+        (Outcome::Pass, summary.pass),
+    ];
+    counts.into_iter().filter(|(_, count)| *count > 0).collect()
+}
+
 /// Like [`headline`], but a scenario that was not run is not called inconclusive.
 pub(super) fn service_headline(report: &RunReport) -> &'static str {
     let summary = &report.summary;
@@ -307,15 +320,20 @@ pub fn outcome_label(cell: &CellReport) -> String {
 /// Groups the cells that are inconclusive for the same reason. Every other cell is its own group.
 /// The groups are in the order of their first cells.
 pub fn group_by_reason(report: &RunReport) -> Vec<Vec<&CellReport>> {
-    let mut groups: Vec<Vec<&CellReport>> = Vec::new();
-    for cell in &report.cells {
-        let shares_reason = |first: &CellReport| {
-            cell.outcome == Outcome::Inconclusive
-                && first.outcome == cell.outcome
-                && first.cause == cell.cause
-                && first.reason == cell.reason
-        };
-        match groups.iter_mut().find(|group| shares_reason(group[0])) {
+    group_cells(&Vec::from_iter(&report.cells), &|first, cell| {
+        cell.outcome == Outcome::Inconclusive
+            && (first.outcome, first.cause, &first.reason)
+                == (cell.outcome, cell.cause, &cell.reason)
+    })
+}
+
+pub(super) fn group_cells<'a>(
+    cells: &[&'a CellReport],
+    is_alike: &dyn Fn(&CellReport, &CellReport) -> bool,
+) -> Vec<Vec<&'a CellReport>> {
+    let mut groups: Vec<Vec<&'a CellReport>> = Vec::new();
+    for &cell in cells {
+        match groups.iter_mut().find(|group| is_alike(group[0], cell)) {
             Some(group) => group.push(cell),
             None => groups.push(vec![cell]),
         }

@@ -53,7 +53,7 @@ pub(super) fn full_section(index: usize, cell: &CellReport, diagnostics: &Diagno
                 (metrics(cell))
                 (values_and_deviations(cell))
                 (versions(cell, service))
-                (log_tails(diagnostics.logs.get(&cell.id)))
+                (log_tails(diagnostics.logs.get(&cell.id), |path| path))
                 (evidence(cell))
             }
         }
@@ -339,11 +339,12 @@ fn versions(cell: &CellReport, service: Option<&Service>) -> Markup {
     }
 }
 
-pub(super) fn log_tails(tails: Option<&Vec<LogTail>>) -> Markup {
+/// `name_of` gives the part of a log's path to show.
+pub(super) fn log_tails(tails: Option<&Vec<LogTail>>, name_of: fn(&str) -> &str) -> Markup {
     html! {
         @for tail in tails.into_iter().flatten() {
             details {
-                summary { "Log tail: " (escape_line(&tail.path)) }
+                summary { "Log tail: " (escape_line(name_of(&tail.path))) }
                 pre tabindex="0" { (text::escape_block(&tail.text, text::MAX_BLOCK_CHARS)) }
             }
         }

@@ -153,19 +153,6 @@ fn start_time(report: &RunReport) -> String {
     escape_line(&to_the_second.replace('T', " "))
 }
 
-/// The outcomes that occur, worst first.
-fn outcome_counts(report: &RunReport) -> impl Iterator<Item = (Outcome, u64)> {
-    let summary = &report.summary;
-    let counts = [
-        (Outcome::Fail, summary.fail),
-        (Outcome::Inconclusive, summary.inconclusive),
-        (Outcome::Known, summary.known),
-        (Outcome::Unsupported, summary.unsupported),
-        (Outcome::Pass, summary.pass),
-    ];
-    counts.into_iter().filter(|(_, count)| *count > 0)
-}
-
 fn page_header(report: &RunReport, service: Option<&str>, headline: &str) -> Markup {
     let run = &report.run;
     let profile = escape_line(&run.profile);
@@ -178,7 +165,7 @@ fn page_header(report: &RunReport, service: Option<&str>, headline: &str) -> Mar
                 h1 { (headline) }
             }
             ul.sum aria-label="Cells by outcome" {
-                @for (outcome, count) in outcome_counts(report) {
+                @for (outcome, count) in wording::outcome_counts(report, 0) {
                     li { (badge(outcome, &count.to_string())) }
                 }
                 li {

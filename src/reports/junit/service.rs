@@ -6,7 +6,7 @@ use crate::reports::Diagnostics;
 use crate::reports::console::Style;
 use crate::reports::service::page;
 use crate::reports::service::result::{ResultKind, ServiceResult};
-use crate::reports::service::sections::{Detail, Section};
+use crate::reports::service::sections::{Detail, Section, UNLIMITED};
 use crate::verdict::CellReport;
 
 /// The line that a CI system shows in its list of failed tests.
@@ -38,11 +38,7 @@ pub(super) fn description(diagnostics: &Diagnostics, cell: &CellReport) -> Optio
         let cell_failure = finding.also_in.iter().find(|failure| failure.scenario.cell == cell.id);
         sections.extend(cell_failure.map(|failure| failure.section()));
     }
-    for risk in &result.risks {
-        if risk.also_in.iter().chain([&risk.scenario]).any(|scenario| scenario.cell == cell.id) {
-            sections.push(risk.section(Detail::Full));
-        }
-    }
+    sections.extend(result.risks_of(&cell.id).iter().map(|risk| risk.section(Detail::Full)));
     for output in diagnostics.services.get(&cell.id).iter().flat_map(|service| &service.output) {
         let mut lines = vec![format!("the end of {} of {}", output.stream, output.process)];
         lines.extend(output.lines.iter().map(|line| format!("| {line}")));
@@ -57,7 +53,7 @@ pub(super) fn description(diagnostics: &Diagnostics, cell: &CellReport) -> Optio
 pub(super) fn overview(result: &ServiceResult) -> String {
     let mut sections = Vec::from_iter(result.comparison_section());
     sections.extend(result.risks.iter().map(|risk| risk.section(Detail::Full)));
-    sections.push(result.coverage_section(Detail::Full));
+    sections.push(result.coverage_section(Detail::Full, UNLIMITED));
     plain_text(&sections)
 }
 

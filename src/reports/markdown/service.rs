@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 
 use super::{escape, escape_markup, table_row, table_rule};
 use crate::names::Outcome;
-use crate::reports::service::result::ServiceResult;
-use crate::reports::service::sections::{Content, Detail, Section};
+use crate::reports::service::result::{ServiceResult, scenario_names};
+use crate::reports::service::sections::{Content, Detail, Section, UNLIMITED};
 use crate::reports::text::{MAX_BLOCK_CHARS, escape_line, escape_line_max};
 
 /// The sections that replace the table and the explanations of the cells.
 pub(super) fn sections(result: &ServiceResult) -> Vec<String> {
     let mut parts = Vec::from_iter(result.comparison_section().iter().map(lay_out));
     parts.extend(result.problem_sections(Detail::Full).iter().map(lay_out));
-    parts.push(format!("## Coverage\n\n{}", lay_out(&result.coverage_section(Detail::Full))));
+    let coverage = result.coverage_section(Detail::Full, UNLIMITED);
+    parts.push(format!("## Coverage\n\n{}", lay_out(&coverage)));
     parts.extend(super::section("Fault matrix", matrix(result)));
     parts.extend(super::section("Scenarios", scenarios(result)));
     parts
@@ -28,6 +29,9 @@ fn lay_out(section: &Section) -> String {
                 ("\n\n", Vec::from_iter(items).join("\n"))
             }
             Content::Text { text, .. } | Content::Unwrapped(text) => (" ", inline(text)),
+            Content::Scenarios(all, suffix) => {
+                (" ", inline(&(scenario_names(all) + suffix.as_str())))
+            }
             Content::Diff(lines) => ("\n\n", code_block("diff", lines)),
             Content::Preformatted(lines) => ("\n\n", code_block("text", lines)),
         };

@@ -99,7 +99,7 @@ fn a_terminal_shows_verdicts_above_one_bar_that_follows_the_plan() {
     let lines = terminal_lines(80, &two_stages());
     assert_eq!(lines.len(), 6, "{lines:#?}");
     assert_eq!(lines[..4], TWO_STAGE_LINES);
-    assert!(lines[4].starts_with("3/6 units"), "{lines:#?}");
+    assert!(lines[4].starts_with("50% done"), "{lines:#?}");
     assert!(lines[4].ends_with("1 fault injected, 1 failed, 1 incomplete"), "{lines:#?}");
     assert_eq!(lines[5].matches('█').count(), 40, "{lines:#?}");
 }
@@ -114,7 +114,7 @@ fn terminal_lines(width: u16, events: &[ProgressEvent]) -> Vec<String> {
     progress.show_time_left(Some(Duration::from_secs(5)));
     let lines = terminal.contents().lines().map(str::to_owned).collect();
     progress.finish();
-    assert!(!terminal.contents().contains("units,"), "{}", terminal.contents());
+    assert!(!terminal.contents().contains("% done,"), "{}", terminal.contents());
     lines
 }
 
@@ -132,13 +132,13 @@ fn a_terminal_of_any_width_shows_a_line_per_unit_and_an_overall_line() {
         assert_eq!(lines.len(), 5, "{lines:#?}");
         assert!(lines[1].ends_with("short: fault kill injected"), "{lines:#?}");
         assert!(lines[2].contains('永') && lines[2].chars().count() <= usize::from(width));
-        assert!(lines[3].starts_with("0/4 units, about "), "{lines:#?}");
+        assert!(lines[3].starts_with("0% done, about "), "{lines:#?}");
         assert!(lines[3].contains("2 faults in"), "{lines:#?}");
         let ending = UnitEnding::Trouble(String::from("gone"));
         events.push(ProgressEvent::UnitEnded { unit: names[0].into(), ending, took_ms: 5 });
         let lines = terminal_lines(width.max(80), &events);
         assert!(lines.iter().any(|line| line == "short: error: gone after 0.0 s"), "{lines:#?}");
         let last = &lines[lines.len() - 2];
-        assert!(last.starts_with("1/4 units") && last.ends_with(", 1 incomplete"), "{last}");
+        assert!(last.starts_with("25% done") && last.ends_with(", 1 incomplete"), "{last}");
     }
 }

@@ -80,10 +80,6 @@ impl Comparison {
         };
         (outcome, format!("{result} against {}", self.old))
     }
-
-    pub(crate) fn all_changes(&self) -> Vec<String> {
-        [self.changes.as_slice(), self.log_changes.as_slice()].concat()
-    }
 }
 
 /// A difference between the versions has none of the causes that a fault can have.

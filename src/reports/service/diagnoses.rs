@@ -3,16 +3,9 @@
 mod evidence;
 
 pub(crate) use self::evidence::stall_lines;
+use super::result::CauseAndFix;
 use crate::checks::format_ids;
 use crate::verdict::diagnosis::{Blame, BlameReason, CauseKind, Diagnosis, Symptom};
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Advice {
-    pub(crate) cause: String,
-    /// What the history of the affected event shows.
-    pub(crate) evidence: String,
-    pub(crate) fix: String,
-}
 
 pub(crate) fn headline(diagnosis: &Diagnosis) -> String {
     let condition = if diagnosis.needs_no_fault { " without any fault" } else { "" };
@@ -51,11 +44,12 @@ fn describe_symptom(diagnosis: &Diagnosis) -> &'static str {
 }
 
 /// `None` if the history shows no cause.
-pub(crate) fn advice(diagnosis: &Diagnosis) -> Option<Advice> {
+pub(crate) fn advice(diagnosis: &Diagnosis) -> Option<CauseAndFix> {
     let likely = diagnosis.cause.as_ref()?;
     let Sentences { cause, fix } = sentences(likely.kind);
     let evidence = evidence::describe(likely, diagnosis.symptom);
-    Some(Advice { cause: cause.to_owned(), evidence, fix: fix.to_owned() })
+    let description = cause.to_owned();
+    Some(CauseAndFix { kind: Some(likely.kind), description, evidence, fix: fix.to_owned() })
 }
 
 struct Sentences {

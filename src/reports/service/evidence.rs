@@ -64,6 +64,10 @@ fn unit_of<'a>(plan: &'a Plan, id: &str) -> Option<&'a Unit> {
     plan.units.iter().find(|unit| unit.id == id)
 }
 
+pub(in crate::reports) fn subject_of<'a>(plan: &'a Plan, cell: &CellReport) -> Option<&'a Unit> {
+    unit_of(plan, &plan.cells.iter().find(|planned| planned.id == cell.id)?.subject)
+}
+
 impl<'a> ScenarioEvidence<'a> {
     /// `dir` is the output directory of the whole run, also for a cell of a merged part.
     pub(crate) fn read(
@@ -73,23 +77,25 @@ impl<'a> ScenarioEvidence<'a> {
         source: HistorySource<'_>,
     ) -> Self {
         let planned = plan.cells.iter().find(|planned| planned.id == cell.id);
-        let repetition = cell.rate.as_ref().map(|rate| &rate.shown);
-        let unit_id = repetition.or(planned.map(|planned| &planned.subject));
-        let subject = unit_id.and_then(|id| unit_of(plan, id));
-        let unit = fault_free::failed_unit(plan, cell).or(subject);
+        let repetition = cell.rate.as_ref().and_then(|rate| unit_of(plan, &rate.shown));
+        let unit = fault_free::failed_unit(plan, cell).or(repetition).or(subject_of(plan, cell));
         let changes = unit.and_then(|unit| read_changes(unit, source));
 
         let is_problem = wording::is_problem(cell) && !wording::was_interrupted(cell);
         let diagnosis = is_problem.then(|| diagnose(plan, cell, changes.as_ref(), source));
         let of_failure = diagnosis.as_ref().filter(|_| cell.outcome == Outcome::Fail);
-        let stall = of_failure.and_then(|diagnosis| diagnosis.stall.clone());
+        let has_failed_check =
+            cell.findings.iter().any(|one| one.result == FindingResult::Violated);
+        let lacks_reference = has_failed_check && cell.cause == Some(Cause::BaselineFailed);
+        let of_stall = diagnosis.as_ref().filter(|_| of_failure.is_some() || lacks_reference);
+        let stall = of_stall.and_then(|diagnosis| diagnosis.stall.clone());
         let event = of_failure.and_then(diagnosed_event);
         let history_if = |is_needed: bool| source.load_whole(&unit.filter(|_| is_needed)?.id)?.ok();
         let violated_queries = history_if(of_failure.is_some() && fails_a_query(cell))
             .map(|history| Vec::from_iter(expectations::violations(&history).cloned()));
         // A regression can be a service that does not start, and then its reason says why.
-        let has_reason_only = plan.cell_of_trial(Trial::Old, FAULT_FREE).is_some()
-            && cell.findings.iter().all(|finding| finding.result != FindingResult::Violated);
+        let has_reason_only =
+            plan.cell_of_trial(Trial::Old, FAULT_FREE).is_some() && !has_failed_check;
         let is_stuck = of_failure.is_some_and(|one| one.symptom == Symptom::Stuck);
         let stall_kind = history_if(is_stuck && !has_reason_only)
             .map(|history| StallKind::of(&cell.findings, &mut history.events(), event));
@@ -140,7 +146,7 @@ pub(crate) fn read_footprint(
     source: HistorySource<'_>,
 ) -> Option<String> {
     let planned = plan.cells.iter().find(|planned| planned.id == cell.id)?;
-    let subject = plan.units.iter().find(|unit| unit.id == planned.subject)?;
+    let subject = unit_of(plan, &planned.subject)?;
     // The references of a large volume get their events in groups.
     let small_reference = subject.state_check()?.small_references.first();
     let serial_id = small_reference.or(planned.burst_id().map(|_| &planned.baseline))?;

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use super::diagnoses::{advice, describe_blame, headline};
 use super::evidence::{ScenarioEvidence, diagnosed_event};
-use super::result::{AtFault, CauseAndFix, Failure, ResultKind, ServiceFinding};
+use super::explanation::brief_reason;
+use super::result::{AtFault, Failure, ResultKind, ServiceFinding};
 use super::risks::fails_only_by_risks;
 use super::rows::diff_lines;
 use super::stall::StallKind;
@@ -60,12 +61,6 @@ impl ServiceRun<'_> {
     fn finding(&self, failures: &[Diagnosed<'_>]) -> Option<ServiceFinding> {
         let (simplest, others) = failures.split_first()?;
         let diagnosis = simplest.diagnosis;
-        let cause = advice(diagnosis).map(|advice| CauseAndFix {
-            kind: diagnosis.cause.as_ref().map(|cause| cause.kind),
-            description: advice.cause,
-            evidence: advice.evidence,
-            fix: advice.fix,
-        });
         let hints = [
             simplest.query_hint(),
             ignore_hint(failures),
@@ -82,7 +77,7 @@ impl ServiceRun<'_> {
                 service: blame.service.clone(),
                 description: describe_blame(blame),
             }),
-            cause,
+            cause: advice(diagnosis),
             hints: hints.into_iter().flatten().collect(),
             example: self.failure(simplest),
             timeline: timeline.map(|steps| steps.lines(MAX_TIMELINE_LINES)).unwrap_or_default(),
@@ -123,6 +118,7 @@ impl ServiceRun<'_> {
             result,
             diff,
             kind,
+            brief_result: brief_reason(cell, self.notes).filter(|_| kind == ResultKind::Reason),
             stall: stall.clone(),
             rerun: self.rerun(cell),
         }

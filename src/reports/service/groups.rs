@@ -1,6 +1,7 @@
 //! Groups inconclusive and skipped scenarios by their reason.
 
 use super::ServiceRun;
+use super::explanation::explain;
 use super::result::{InconclusiveGroup, SkippedGroup};
 use crate::names::Outcome;
 use crate::reports::wording;
@@ -19,7 +20,13 @@ impl ServiceRun<'_> {
         for group in group_by_reason(&cells) {
             let [first, others @ ..] = group.as_slice() else { continue };
             let can_rerun = !self.injected_no_fault() && !wording::was_interrupted(first);
+            let mut explanation = explain(first, self.notes);
+            let evidence = self.scenarios.iter().filter(|one| one.cell.id == first.id);
+            explanation
+                .reason
+                .extend(evidence.flat_map(|one| &one.stall).map(|line| format!("\n{line}")));
             groups.push(InconclusiveGroup {
+                explanation,
                 cause: first.cause,
                 reason: first.reason.clone(),
                 next_step: wording::next_step_for_cell(first).unwrap_or_default().to_owned(),
@@ -49,12 +56,5 @@ impl ServiceRun<'_> {
 /// Reasons that differ only in their numbers, such as durations, count as the same.
 fn group_by_reason<'a>(cells: &[&'a CellReport]) -> Vec<Vec<&'a CellReport>> {
     let key = |cell: &CellReport| (cell.cause, cell.reason.replace(char::is_numeric, ""));
-    let mut groups: Vec<Vec<&'a CellReport>> = Vec::new();
-    for &cell in cells {
-        match groups.iter_mut().find(|group| key(group[0]) == key(cell)) {
-            Some(group) => group.push(cell),
-            None => groups.push(vec![cell]),
-        }
-    }
-    groups
+    wording::group_cells(cells, &|first, other| key(first) == key(other))
 }

@@ -2,7 +2,7 @@
 //! what the run did and did not cover.
 //!
 //! `evidence` reads each scenario, and `ServiceResult::new` combines them. `sections` words the
-//! result for the terminal and JUnit (`page`) and for Markdown.
+//! result for the terminal and JUnit (`page`), Markdown and HTML.
 
 pub(crate) mod changes;
 pub(crate) mod comparison;
@@ -10,6 +10,7 @@ mod coverage;
 mod diagnoses;
 mod discovered;
 pub(crate) mod evidence;
+pub(crate) mod explanation;
 pub(crate) mod facts;
 mod failures;
 mod folding;

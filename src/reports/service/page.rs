@@ -2,10 +2,12 @@
 
 use std::path::Path;
 
-use super::result::ServiceResult;
+use super::result::{ServiceResult, scenario_names};
 use super::rows::fit;
-use super::sections::{Content, Detail, Section, UNLIMITED};
+use super::sections::{Content, Detail, MAX_LIST_LINES, Section, UNLIMITED, verdict_section};
 use crate::names::Outcome;
+use crate::names::unique_names::UniqueNames;
+use crate::reports::HTML_FILE;
 use crate::reports::console::Style;
 use crate::reports::text::{MAX_BLOCK_CHARS, escape_block, escape_line};
 use crate::verdict::RunReport;
@@ -14,6 +16,8 @@ const PAGE_COLUMNS: usize = 120;
 /// Labels are right-aligned in this many columns, including their colon.
 const LABEL_COLUMNS: usize = 13;
 pub(super) const TEXT_COLUMNS: usize = PAGE_COLUMNS - LABEL_COLUMNS - 1;
+/// The limit for everything after the problems, and so for a pass. Only "Not tested" gives way.
+const MAX_ENDING_LINES: usize = 15;
 
 /// The whole report for the terminal.
 pub(crate) fn render(
@@ -22,16 +26,35 @@ pub(crate) fn render(
     output_dir: &Path,
     style: Style,
 ) -> String {
-    let mut sections = result.problem_sections(Detail::Brief);
-    sections.push(result.coverage_section(Detail::Brief));
-    sections.extend(result.comparison_section());
-    sections.push(result.summary_section(report, output_dir));
-    lay_out(&sections, Detail::Brief, style)
+    let mut problems = result.problem_sections(Detail::Brief);
+    for (_, content) in problems.iter_mut().flat_map(|section| &mut section.fields) {
+        // The errors of a broker or a service quote the names that the user knows as placeholders.
+        let texts = match content {
+            Content::Text { text, .. } => std::slice::from_mut(text),
+            Content::Preformatted(lines) => lines.as_mut_slice(),
+            _ => continue,
+        };
+        for text in texts {
+            *text = UniqueNames::quoted_in(text, &report.run.id).normalize(text);
+        }
+    }
+    let ending = |max_gaps: usize| {
+        let mut coverage = result.coverage_section(Detail::Brief, max_gaps);
+        coverage.text("Root hash", &report.run.root_hash);
+        let page = output_dir.join(HTML_FILE).display().to_string();
+        coverage.fields.push(("Report", Content::Unwrapped(page)));
+        coverage.fields.extend(result.suite_field().filter(|_| !result.findings.is_empty()));
+        let sections = [Some(coverage), result.comparison_section(), Some(verdict_section(report))];
+        lay_out(&Vec::from_iter(sections.into_iter().flatten()), Detail::Brief, style)
+    };
+    let fits = |max_gaps: &usize| ending(*max_gaps).lines().count() <= MAX_ENDING_LINES;
+    let max_gaps = (1..=result.not_tested.len()).rfind(fits).unwrap_or(1);
+    lay_out(&problems, Detail::Brief, style) + &ending(max_gaps)
 }
 
 /// Each section starts with an empty line. The first one separates the text from that above it.
 pub(in crate::reports) fn lay_out(sections: &[Section], detail: Detail, style: Style) -> String {
-    let mut page = Page::new(style);
+    let mut page = Page { style, lines: Vec::new() };
     for section in sections {
         page.lines.push(String::new());
         if let Some((outcome, heading)) = &section.heading {
@@ -50,15 +73,15 @@ struct Page {
 }
 
 impl Page {
-    fn new(style: Style) -> Self {
-        Self { style, lines: Vec::new() }
-    }
-
     fn add(&mut self, label: &str, content: &Content, detail: Detail) {
         match content {
             Content::Text { text, max_lines } => {
                 let limit = if detail == Detail::Brief { *max_lines } else { UNLIMITED };
                 self.field(label, text, limit);
+            }
+            Content::Scenarios(scenarios, suffix) => {
+                let text = scenario_names(scenarios) + suffix.as_str();
+                self.add(label, &Content::Text { text, max_lines: MAX_LIST_LINES }, detail);
             }
             Content::Unwrapped(text) => self.push(label, &escape_line(text)),
             Content::Diff(lines) => {
@@ -106,7 +129,7 @@ impl Page {
     }
 
     fn into_text(self) -> String {
-        self.lines.join("\n") + "\n"
+        self.lines.into_iter().map(|line| line + "\n").collect()
     }
 }
 
@@ -133,7 +156,7 @@ mod tests {
     use super::*;
 
     fn field(text: &str, max_lines: usize) -> String {
-        let mut page = Page::new(Style::Plain);
+        let mut page = Page { style: Style::Plain, lines: Vec::new() };
         page.field("Reason", text, max_lines);
         page.into_text()
     }
@@ -152,7 +175,7 @@ mod tests {
     fn a_long_step_is_cut_only_in_the_terminal() {
         let step = format!("SELECT {}FROM t", "é, ".repeat(60));
         let shown = |detail: Detail| {
-            let mut page = Page::new(Style::Plain);
+            let mut page = Page { style: Style::Plain, lines: Vec::new() };
             page.add("Timeline", &Content::Preformatted(vec![step.clone()]), detail);
             page.lines.concat()
         };

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::ServiceRun;
+use super::explanation::Explanation;
 use super::result::InconclusiveGroup;
 use crate::checks::state::StateSpec;
 use crate::checks::state::questions::Question;
@@ -32,10 +33,16 @@ impl ServiceRun<'_> {
             ("in the `state` check", "allow_extra")
         };
         let observations = Vec::from_iter(questions.iter().map(ToString::to_string)).join("\n");
-        Some(InconclusiveGroup {
-            cause: first.cause,
+        let explanation = Explanation {
+            headline: "a difference may be intended",
             reason: format!("{observations}\nnothing else differs in these scenarios"),
             next_step: format!("if that is intended, accept it {place}; otherwise it is a bug"),
+        };
+        Some(InconclusiveGroup {
+            cause: first.cause,
+            reason: explanation.reason.clone(),
+            next_step: explanation.next_step.clone(),
+            explanation,
             settings: setting_lines(&check, &questions, extra_key),
             scenario: self.scenario(first),
             also_in: self.scenarios_of(others),

@@ -7,10 +7,11 @@ use serde::{Serialize, Serializer};
 
 use super::comparison::Comparison;
 use super::discovered::Discovered;
+use super::explanation::Explanation;
 use super::facts::Combination;
 use crate::checks::state::ignored::IgnoreReason;
 use crate::checks::state::risks::Risk;
-use crate::names::{Cause, Outcome, serialized_name};
+use crate::names::{Cause, Outcome};
 use crate::reports::timeline::EventTimeline;
 use crate::verdict::diagnosis::{CauseKind, Symptom};
 
@@ -100,18 +101,6 @@ pub(crate) struct CauseAndFix {
     pub fix: String,
 }
 
-impl CauseAndFix {
-    /// Empty for a cause without a name.
-    pub(in crate::reports) fn explain_command(&self) -> String {
-        self.kind.map(|kind| explain_command(&serialized_name(&kind))).unwrap_or_default()
-    }
-}
-
-/// The command that prints faulty and fixed code for a cause or a risk.
-pub(in crate::reports) fn explain_command(name: &str) -> String {
-    format!("`ackproof explain {name}`")
-}
-
 /// What happened in one failed scenario.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(crate) struct Failure {
@@ -124,6 +113,9 @@ pub(crate) struct Failure {
     pub diff: Vec<String>,
     #[serde(skip)]
     pub kind: ResultKind,
+    /// Replaces the cell's reason in the terminal.
+    #[serde(skip)]
+    pub brief_result: Option<String>,
     /// Lines about a stall. They quote the service's log, which is not evidence, so `report.json`
     /// omits them.
     #[serde(skip)]
@@ -190,6 +182,8 @@ pub(crate) struct InconclusiveGroup {
     pub cause: Option<Cause>,
     pub reason: String,
     pub next_step: String,
+    #[serde(skip)]
+    pub explanation: Explanation,
     /// The lines of YAML that answer its questions. The reason of each cell names them too.
     #[serde(skip)]
     pub settings: Vec<String>,
@@ -234,15 +228,10 @@ impl ServiceResult {
         }
     }
 
-    /// One line for each reason.
-    pub(in crate::reports) fn ignored_lines(&self) -> Vec<String> {
-        let mut lines = Vec::new();
-        for reason in BTreeSet::from_iter(self.ignored_columns.values()) {
-            let columns = self.ignored_columns.iter().filter(|(_, other)| *other == reason);
-            let names = Vec::from_iter(columns.map(|(name, _)| name.as_str())).join(", ");
-            lines.push(format!("{names} ({reason})"));
-        }
-        lines
+    pub(in crate::reports) fn risks_of(&self, cell_id: &str) -> Vec<&ObservedRisk> {
+        let is_own = |scenario: &Scenario| scenario.cell == cell_id;
+        let risks = self.risks.iter();
+        risks.filter(|risk| is_own(&risk.scenario) || risk.also_in.iter().any(is_own)).collect()
     }
 
     /// The finding that a failed cell shows, or that explains an inconclusive one.
@@ -261,15 +250,6 @@ impl Scenario {
 }
 
 impl ServiceFinding {
-    /// Empty for a difference between two versions, which needs no cause.
-    pub(in crate::reports) fn likely_cause(&self) -> &str {
-        match &self.cause {
-            Some(cause) => &cause.description,
-            None if self.example.kind == ResultKind::VersionComparison => "",
-            None => "No cause was found.",
-        }
-    }
-
     /// The example is first.
     pub(crate) fn failures(&self) -> impl Iterator<Item = &Failure> {
         std::iter::once(&self.example).chain(&self.also_in)

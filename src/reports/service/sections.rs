@@ -1,25 +1,24 @@
-//! Words a service result as sections of labelled fields, which the terminal, JUnit and Markdown
-//! each lay out in their own way.
+//! Words a service result as sections of labelled fields, which the terminal, JUnit, Markdown and
+//! HTML each lay out in their own way.
 
-use std::path::Path;
+use std::collections::BTreeSet;
 
-use super::page::TEXT_COLUMNS;
 use super::result::{
     Failure, InconclusiveGroup, ObservedRisk, Rerun, ResultKind, Scenario, ServiceFinding,
-    ServiceResult, explain_command, scenario_names,
+    ServiceResult,
 };
 use crate::checks::format_count;
-use crate::names::Outcome;
-use crate::reports::{HTML_FILE, wording};
+use crate::names::{Outcome, serialized_name};
+use crate::reports::wording;
 use crate::verdict::RunReport;
 
-/// The line limit of a field that is always shown in full.
-pub(super) const UNLIMITED: usize = usize::MAX;
-/// Enough for the end of a stack trace.
-const MAX_REASON_LINES: usize = 30;
+/// The limit of a field that is always shown in full.
+pub(in crate::reports) const UNLIMITED: usize = usize::MAX;
+/// Enough for a problem with its advice, and the end of the output that it quotes.
+const MAX_REASON_LINES: usize = 8;
 const MAX_RESULT_LINES: usize = 10;
 /// Enough for the names of 30 scenarios.
-const MAX_LIST_LINES: usize = 6;
+pub(super) const MAX_LIST_LINES: usize = 6;
 const MAX_BRIEF_TIMELINE_LINES: usize = 12;
 const MAX_FULL_TIMELINE_LINES: usize = 80;
 
@@ -47,6 +46,8 @@ pub(in crate::reports) enum Content {
     },
     /// Text with a path or a command, which must stay on one line to be copied.
     Unwrapped(String),
+    /// The text follows their names.
+    Scenarios(Vec<Scenario>, String),
     Diff(Vec<String>),
     Preformatted(Vec<String>),
 }
@@ -56,7 +57,7 @@ impl Section {
         Self { heading: Some((outcome, heading)), fields: Vec::new() }
     }
 
-    fn text(&mut self, label: &'static str, text: &str) {
+    pub(in crate::reports) fn text(&mut self, label: &'static str, text: &str) {
         self.limited_text(label, text, UNLIMITED);
     }
 
@@ -72,19 +73,27 @@ impl Section {
         }
     }
 
-    /// The title of a chaos seed is its name.
-    fn scenario(&mut self, Scenario { name, title, .. }: &Scenario) {
-        let text = if name == title { name.clone() } else { format!("{name}: {title}") };
-        self.text("Scenario", &text);
+    fn scenarios(&mut self, label: &'static str, scenarios: &[Scenario], suffix: &str) {
+        if !scenarios.is_empty() {
+            self.fields.push((label, Content::Scenarios(scenarios.to_vec(), suffix.to_owned())));
+        }
     }
 
-    fn failure(&mut self, failure: &Failure) {
+    /// The title of a chaos seed is its name.
+    fn scenario(&mut self, scenario: &Scenario) {
+        let Scenario { name, title, .. } = scenario;
+        let suffix = if name == title { String::new() } else { format!(": {title}") };
+        self.scenarios("Scenario", std::slice::from_ref(scenario), &suffix);
+    }
+
+    fn failure(&mut self, failure: &Failure, detail: Detail) {
         self.scenario(&failure.scenario);
         self.limited_text("Stall", &failure.stall.join("\n"), MAX_RESULT_LINES);
         if failure.kind != ResultKind::Reason {
             self.text("Fault", failure.nearest_fault.as_deref().unwrap_or_default());
         }
-        let mut result = failure.result.clone();
+        let brief_result = failure.brief_result.as_ref().filter(|_| detail == Detail::Brief);
+        let mut result = brief_result.unwrap_or(&failure.result).clone();
         if let Some(legend) = failure.kind.legend() {
             result = format!("{result} {legend}");
         }
@@ -100,24 +109,26 @@ impl Section {
             return;
         };
         self.text("Rerun", &format!("`{try_command}` with your other options"));
-        // A fix can remove the step at which the saved scenario injects its fault.
-        let alternative = format!("or, before a fix, `{run_command}`");
-        if detail == Detail::Full || alternative.chars().count() <= TEXT_COLUMNS {
+        if detail == Detail::Full {
+            // A fix can remove the step at which the saved scenario injects its fault.
+            let alternative = format!("or, before a fix, `{run_command}`");
             self.fields.push(("", Content::Unwrapped(alternative)));
         }
     }
 }
 
 /// The number of scenarios in a group with this many besides its first.
-fn group_size(others: usize) -> String {
+pub(in crate::reports) fn group_size(others: usize) -> String {
     format_count(others as u64 + 1, "scenario")
 }
 
 impl ServiceResult {
-    /// The findings, the risks and the inconclusive groups.
+    /// The findings, the risks and the inconclusive groups. A brief report has the risks that are
+    /// no failure in its coverage.
     pub(in crate::reports) fn problem_sections(&self, detail: Detail) -> Vec<Section> {
         let findings = self.findings.iter().map(|finding| self.finding_section(finding, detail));
-        let risks = self.risks.iter().map(|risk| risk.section(detail));
+        let risks = self.risks.iter().filter(|risk| risk.is_denied || detail == Detail::Full);
+        let risks = risks.map(|risk| risk.section(detail));
         let inconclusive = self.inconclusive.iter().map(|group| group.section(detail));
         findings.chain(risks).chain(inconclusive).collect()
     }
@@ -129,21 +140,22 @@ impl ServiceResult {
     ) -> Section {
         let heading = format!("FAIL: {} ({})", finding.headline, group_size(finding.also_in.len()));
         let mut section = Section::with_heading(Outcome::Fail, heading);
-        section.failure(&finding.example);
-        let others = scenario_names(finding.also_in.iter().map(|failure| &failure.scenario));
-        section.limited_text("Also in", &others, MAX_LIST_LINES);
-        if !finding.explains.is_empty() {
-            let text = format!("{} (inconclusive)", scenario_names(&finding.explains));
-            section.limited_text("Explains", &text, MAX_LIST_LINES);
-        }
+        section.failure(&finding.example, detail);
+        let others = Vec::from_iter(finding.also_in.iter().map(|other| other.scenario.clone()));
+        section.scenarios("Also in", &others, "");
+        section.scenarios("Explains", &finding.explains, " (inconclusive)");
         if let Some(at_fault) = &finding.at_fault {
             section.text("At fault", &at_fault.description);
         }
-        section.text("Likely cause", finding.likely_cause());
         if let Some(cause) = &finding.cause {
+            section.text("Likely cause", &cause.description);
             section.text("Evidence", &cause.evidence);
             section.text("Usual fix", &cause.fix);
-            section.text("Example", &cause.explain_command());
+            if let Some(kind) = &cause.kind {
+                section.text("Example", &format!("`ackproof explain {}`", serialized_name(kind)));
+            }
+        } else if finding.example.kind != ResultKind::VersionComparison {
+            section.text("Likely cause", "No cause was found.");
         }
         for hint in &finding.hints {
             section.text("Hint", hint);
@@ -165,77 +177,80 @@ impl ServiceResult {
         let comparison = self.comparison.as_ref()?;
         let (outcome, heading) = comparison.headline();
         let mut section = Section::with_heading(outcome, heading);
-        for (label, scenarios) in
-            [("New", &comparison.regressions), ("Not new", &comparison.already_there)]
-        {
-            section.limited_text(label, &scenario_names(scenarios), MAX_LIST_LINES);
-        }
+        section.scenarios("New", &comparison.regressions, "");
+        section.scenarios("Not new", &comparison.already_there, "");
         if !comparison.already_there.is_empty() {
             section.text("", "(already there: see them with `ackproof try` without --against)");
         }
         section.text("Accepted", &comparison.accepted.join(", "));
-        section.text("Changed", &comparison.all_changes().join("\n"));
+        let changes = [comparison.changes.as_slice(), comparison.log_changes.as_slice()].concat();
+        section.text("Changed", &changes.join("\n"));
         Some(section)
     }
 
-    /// What the run covered, and what it did not.
-    pub(in crate::reports) fn coverage_section(&self, detail: Detail) -> Section {
+    /// What the run covered, and the first `max_gaps` of the things that it did not.
+    pub(in crate::reports) fn coverage_section(&self, detail: Detail, max_gaps: usize) -> Section {
         let has_failures = self.scenarios.iter().any(|one| one.outcome == Outcome::Fail);
         let mut section = Section::default();
         section.text("Discovered", &self.discovered.settings());
         section.text("One event", self.footprint.as_deref().unwrap_or_default());
-        // The full reports list every scenario elsewhere.
-        if detail == Detail::Brief && !has_failures {
-            let passed = self.scenarios.iter().filter(|one| one.outcome == Outcome::Pass);
-            section.text("Passed", &scenario_names(passed));
+        for risk in self.risks.iter().filter(|risk| !risk.is_denied && detail == Detail::Brief) {
+            let name = risk.risk.name();
+            section.text("Risk", &format!("{} (`ackproof explain {name}`)", risk.headline));
         }
         for warning in &self.warnings {
             section.limited_text("Warning", warning, MAX_LIST_LINES);
         }
         // An ignored column can hide a bug, so a run without failures lists all of them.
-        let max_lines = if has_failures { 2 } else { UNLIMITED };
-        for (index, line) in self.ignored_lines().iter().enumerate() {
-            section.limited_text(if index == 0 { "Ignored" } else { "" }, line, max_lines);
+        let max_lines = if has_failures { MAX_LIST_LINES } else { UNLIMITED };
+        let mut ignored = Vec::new();
+        for reason in BTreeSet::from_iter(self.ignored_columns.values()) {
+            let columns = self.ignored_columns.iter().filter(|(_, other)| *other == reason);
+            let names = Vec::from_iter(columns.map(|(name, _)| name.as_str())).join(", ");
+            ignored.push(format!("{names} ({reason})"));
         }
-        if !self.timed_columns.is_empty() {
+        section.limited_text("Ignored", &ignored.join("\n"), max_lines);
+        if !self.timed_columns.is_empty() && detail == Detail::Full {
             let names = Vec::from_iter(self.timed_columns.iter().map(String::as_str)).join(", ");
-            let text = format!("{names} (compared with a tolerance)");
-            section.limited_text("Times", &text, max_lines);
+            section.text("Times", &format!("{names} (compared with a tolerance)"));
         }
         for group in &self.skipped {
-            let names = scenario_names(&group.scenarios);
-            section.text("Skipped", &format!("{names}: {}", group.reason));
+            section.scenarios("Skipped", &group.scenarios, &format!(": {}", group.reason));
         }
-        section.text("Not tested", &self.not_tested.join("\n"));
+        let (shown, omitted) = self.not_tested.split_at(max_gaps.min(self.not_tested.len()));
+        let mut gaps = shown.join("\n");
+        if !omitted.is_empty() {
+            gaps.push_str(&format!(", and {} more in the report", omitted.len()));
+        }
+        section.text("Not tested", &gaps);
         section
     }
 
-    pub(super) fn summary_section(&self, report: &RunReport, output_dir: &Path) -> Section {
-        let mut section = Section::default();
-        section.text("Summary", &summary(report));
-        section.text("Root hash", &report.run.root_hash);
-        let page = output_dir.join(HTML_FILE).display().to_string();
-        section.fields.push(("Report", Content::Unwrapped(page)));
-        if let Some(mut suite) = self.suite.clone() {
-            if !self.suite_variables.is_empty() {
-                suite.push_str(&format!("; to run it, set {}", self.suite_variables.join(", ")));
-            }
-            section.fields.push(("Suite", Content::Unwrapped(suite)));
+    /// The saved suite, and the variables that it needs.
+    pub(in crate::reports) fn suite_field(&self) -> Option<(&'static str, Content)> {
+        let mut suite = self.suite.clone()?;
+        if !self.suite_variables.is_empty() {
+            suite.push_str(&format!("; to run it, set {}", self.suite_variables.join(", ")));
         }
-        section
+        Some(("Suite", Content::Unwrapped(suite)))
     }
 }
 
-fn summary(report: &RunReport) -> String {
+/// One line, which agrees with the exit code.
+pub(super) fn verdict_section(report: &RunReport) -> Section {
+    let (outcome, verdict) = match report.exit_code() {
+        _ if report.run.cancelled => (Outcome::Inconclusive, "INTERRUPTED"),
+        // Only the entry of a missing shard has no cells.
+        0 if report.run.left_out.iter().all(|one| !one.cells.is_empty()) => (Outcome::Pass, "PASS"),
+        1 => (Outcome::Fail, "FAIL"),
+        _ => (Outcome::Inconclusive, "INCONCLUSIVE"),
+    };
     let summary = &report.summary;
     let not_run = wording::count_not_run(report);
-    let mut text = format!(
-        "{} in {}: {} passed",
-        format_count(summary.cells, "scenario"),
-        wording::format_seconds(report.run.duration_ms),
-        summary.pass
-    );
-    for (count, outcome) in [
+    let scenarios = format_count(summary.cells, "scenario");
+    let duration = wording::format_seconds(report.run.duration_ms);
+    let mut text = format!("{scenarios} in {duration}: {} passed", summary.pass);
+    for (count, label) in [
         (summary.fail, "failed"),
         (summary.known, "known"),
         (summary.inconclusive.saturating_sub(not_run), "inconclusive"),
@@ -243,20 +258,20 @@ fn summary(report: &RunReport) -> String {
         (summary.unsupported, "skipped"),
     ] {
         if count > 0 {
-            text.push_str(&format!(", {count} {outcome}"));
+            text.push_str(&format!(", {count} {label}"));
         }
     }
-    if let Some(reason) = wording::early_end_reason(report) {
-        text.push_str(&format!(" ({reason})"));
+    if report.run.stopped_after.is_some() {
+        text.push_str("; stopped at a failure");
     }
-    text
+    Section::with_heading(outcome, format!("Verdict: {verdict} ({text})"))
 }
 
 impl Failure {
     /// For a scenario other than the example of its finding.
     pub(in crate::reports) fn section(&self) -> Section {
         let mut section = Section::with_heading(Outcome::Fail, String::from("In this test case:"));
-        section.failure(self);
+        section.failure(self, Detail::Full);
         section.rerun(&self.rerun, Detail::Full);
         section
     }
@@ -276,9 +291,9 @@ impl ObservedRisk {
         section.text("Risk", &status);
         section.scenario(&self.scenario);
         section.text("Evidence", &self.evidence);
-        section.limited_text("Also in", &scenario_names(&self.also_in), MAX_LIST_LINES);
+        section.scenarios("Also in", &self.also_in, "");
         section.text("Usual fix", &self.fix);
-        section.text("Example", &explain_command(name));
+        section.text("Example", &format!("`ackproof explain {name}`"));
         if self.is_denied {
             section.rerun(&self.rerun, detail);
         }
@@ -287,13 +302,17 @@ impl ObservedRisk {
 }
 
 impl InconclusiveGroup {
-    fn section(&self, detail: Detail) -> Section {
-        let heading = format!("INCONCLUSIVE: {}", group_size(self.also_in.len()));
+    pub(in crate::reports) fn section(&self, detail: Detail) -> Section {
+        let size = group_size(self.also_in.len());
+        let heading = format!("INCONCLUSIVE: {} ({size})", self.explanation.headline);
         let mut section = Section::with_heading(Outcome::Inconclusive, heading);
         section.scenario(&self.scenario);
-        section.limited_text("Reason", &self.reason, MAX_REASON_LINES);
-        section.limited_text("Also in", &scenario_names(&self.also_in), MAX_LIST_LINES);
-        section.text("Next", &self.next_step);
+        // The user must see every difference that the settings would accept.
+        let max_lines = if self.settings.is_empty() { MAX_REASON_LINES } else { UNLIMITED };
+        let reason = if detail == Detail::Brief { &self.explanation.reason } else { &self.reason };
+        section.limited_text("Reason", reason, max_lines);
+        section.scenarios("Also in", &self.also_in, "");
+        section.text("Next", &self.explanation.next_step);
         for line in &self.settings {
             section.fields.push(("", Content::Unwrapped(format!("`{line}`"))));
         }

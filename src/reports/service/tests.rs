@@ -57,6 +57,7 @@ struct Run {
     report: RunReport,
     changes: BTreeMap<String, StateChanges>,
     facts: ServiceFacts,
+    notes: NotesByCell,
     has_dlq: bool,
     violated_queries: Vec<QueryResult>,
 }
@@ -89,7 +90,8 @@ impl Run {
         let suite = Some(String::from("try/try.yaml"));
         let facts = ServiceFacts { suite, exploration: Some(explored), ..ServiceFacts::default() };
         report.run.root_hash = String::from("abc");
-        Self { report, changes, facts, has_dlq: false, violated_queries: Vec::new() }
+        let notes = NotesByCell::new();
+        Self { report, changes, facts, notes, has_dlq: false, violated_queries: Vec::new() }
     }
 
     fn cell(&mut self, name: &str) -> &mut CellReport {
@@ -140,6 +142,19 @@ impl Run {
         }
     }
 
+    fn result(&self, scenarios: &[ScenarioEvidence<'_>]) -> ServiceResult {
+        let Self { report, notes, facts, .. } = self;
+        let changes = Default::default();
+        ServiceResult::new(&ServiceRun {
+            report,
+            notes,
+            facts,
+            scenarios,
+            footprint: None,
+            changes,
+        })
+    }
+
     fn render(&mut self) -> String {
         let cells = &self.report.cells;
         let count = |outcome| cells.iter().filter(|cell| cell.outcome == outcome).count() as u64;
@@ -150,14 +165,7 @@ impl Run {
             inconclusive: count(Outcome::Inconclusive),
             ..Summary::default()
         };
-        let result = ServiceResult::new(&ServiceRun {
-            footprint: None,
-            changes: Default::default(),
-            report: &self.report,
-            notes: &NotesByCell::new(),
-            facts: &self.facts,
-            scenarios: &Vec::from_iter(cells.iter().map(|cell| self.evidence(cell))),
-        });
+        let result = self.result(&Vec::from_iter(cells.iter().map(|cell| self.evidence(cell))));
         let text = page::render(&result, &self.report, Path::new("try/out"), Style::Plain);
         assert!(text.lines().all(|line| line.chars().count() <= 120), "{text}");
         text
@@ -228,14 +236,7 @@ fn a_stall_is_one_sentence_and_only_an_unexplained_pause_suggests_more_time() {
     ] {
         let mut evidence = ScenarioEvidence { stall_kind: Some(kind), ..run.evidence(&cell) };
         evidence.diagnosis.as_mut().expect("a diagnosis").cause = cause;
-        let result = ServiceResult::new(&ServiceRun {
-            footprint: None,
-            changes: Default::default(),
-            report: &run.report,
-            notes: &NotesByCell::new(),
-            facts: &run.facts,
-            scenarios: &[evidence],
-        });
+        let result = run.result(&[evidence]);
         let finding = &result.findings[0];
         let expected = format!("The service {state}, and does not finish e-0007.");
         assert_eq!(finding.example.result, expected);
@@ -260,7 +261,7 @@ fn a_query_is_shown_with_its_rows() {
 }
 
 #[test]
-fn a_risk_has_its_own_section_whether_or_not_it_is_denied() {
+fn a_risk_is_a_section_if_it_is_denied_and_otherwise_a_line() {
     let mut run = Run::new();
     run.fail_check("sigterm", "risk.reordering");
     let denied = run.prose();
@@ -269,7 +270,7 @@ fn a_risk_has_its_own_section_whether_or_not_it_is_denied() {
 
     run.cell("sigterm").outcome = Outcome::Pass;
     run.cell("sigterm").findings[0].result = FindingResult::Holds;
-    assert!(run.prose().contains("RISK: events of one key overtake each other"));
+    assert!(run.prose().contains("Risk: events of one key overtake each other"));
 
     run.cell("sigterm").findings[0].check = String::from("deny.reordering");
     assert!(!run.prose().contains("reordering"));
@@ -294,16 +295,15 @@ FAIL: events are processed twice (2 scenarios)
      Also in: killed-before-ack
 Likely cause: No cause was found.
        Rerun: `ackproof try --only published-twice` with your other options
-              or, before a fix, `ackproof run suites --filter 'id(try/published-twice)'`
 
      Ignored: payments.id (new values in every run)
   Not tested: a redrive
               effects outside PostgreSQL and the broker
-
-     Summary: 30 scenarios in 61.2 s: 28 passed, 2 failed
    Root hash: abc
       Report: try/out/index.html
        Suite: try/try.yaml
+
+Verdict: FAIL (30 scenarios in 61.2 s: 28 passed, 2 failed)
 ";
     assert_eq!(run.render(), expected);
 }
@@ -433,8 +433,8 @@ fn an_inconclusive_reason_is_shown_once_and_in_full() {
     }
     let text = run.prose();
     let expected = format!(
-        "INCONCLUSIVE: 2 scenarios Scenario: replay: A title Reason: no progress for 3 s; \
-         {advice}Also in: sigterm Next: "
+        "INCONCLUSIVE: the evidence allows no verdict (2 scenarios) Scenario: replay: A title \
+         Reason: no progress for 3 s; {advice}Also in: sigterm Next: "
     );
     assert!(text.starts_with(&expected), "{text}");
     assert!(text.contains("28 passed, 2 inconclusive"), "{text}");
@@ -450,7 +450,7 @@ fn a_scenario_that_an_early_end_cancels_is_not_run() {
     assert!(run.prose().contains("28 passed, 2 inconclusive"));
     run.report.run.cancelled = true;
     let text = run.prose();
-    assert!(text.contains("28 passed, 2 not run (the run was interrupted)"), "{text}");
+    assert!(text.contains("INTERRUPTED (30 scenarios in 61.2 s: 28 passed, 2 not run)"), "{text}");
     assert!(!text.to_lowercase().contains("inconclusive"), "{text}");
     assert_eq!(wording::service_headline(&run.report), "no failures, but the run ended early");
 }
@@ -477,18 +477,21 @@ fn an_inconclusive_scenario_is_folded_only_into_a_bug_that_it_shows() {
 }
 
 #[test]
-fn a_pass_names_its_scenarios_and_gives_each_warning_once() {
+fn a_pass_fits_in_15_lines_and_gives_each_warning_once() {
     let mut run = Run::new();
     for (name, event) in [("read-only", "e-0007"), ("keeps-failing", "e-0002")] {
         run.state(name).dead_lettered.insert(event.to_owned());
         run.state(name).tables = vec![TableChanges { is_judged: false, ..copies("log", 2, 1) }];
     }
+    run.facts.exploration.as_mut().expect("facts").gaps = vec![String::from("a gap"); 20];
+    assert_eq!(run.render().lines().count(), 15);
     let text = run.prose();
-    assert!(text.starts_with(&format!("Passed: {} ", SCENARIOS.join(", "))), "{text}");
+    assert!(text.ends_with("Verdict: PASS (30 scenarios in 61.2 s: 30 passed)"), "{text}");
     for part in [
         "redrive: e-0002, e-0007 (in read-only, keeps-failing)",
         "are not judged: log ",
         "payments.id",
+        "a gap, and 14 more in the report",
     ] {
         assert_eq!(text.matches(part).count(), 1, "{part}: {text}");
     }

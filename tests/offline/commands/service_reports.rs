@@ -59,7 +59,7 @@ fn every_format_has_the_cause_the_fix_the_diff_and_the_gaps() {
     let result = saved.result();
     let finding = &result["findings"][0];
     assert_eq!(finding["symptom"], "lost");
-    let mut parts = vec![
+    let parts = [
         &finding["headline"],
         &finding["cause"]["description"],
         &finding["cause"]["fix"],
@@ -67,13 +67,17 @@ fn every_format_has_the_cause_the_fix_the_diff_and_the_gaps() {
         &finding["example"]["rerun"]["try_command"],
         &result["ignored_columns"][0],
     ];
-    parts.extend(result["not_tested"].as_array().unwrap());
     assert!(terminal.contains("42 scenarios that --only"), "{terminal}");
     let files = ["junit.xml", "summary.md", "index.html"].map(|name| saved.read(name));
     for text in files.iter().chain([&terminal]) {
         for part in &parts {
             assert!(letters(text).contains(&letters(part.as_str().unwrap())), "{part}: {text}");
         }
+    }
+    // The terminal has only the first gaps.
+    for gap in result["not_tested"].as_array().unwrap() {
+        let gap = letters(gap.as_str().unwrap());
+        assert!(files.iter().all(|text| letters(text).contains(&gap)), "{gap}");
     }
 }
 
@@ -120,7 +124,9 @@ fn a_saved_pipeline_names_the_service_at_fault() {
 fn a_large_table_is_judged_from_its_saved_changes() {
     let saved = SavedRun::unpack("saved-runs/systems", "large-seed/out");
     let terminal = saved.run("judge", 0).stdout;
-    assert!(terminal.contains("9 passed"), "{terminal}");
+    let verdict = terminal.lines().next_back().unwrap();
+    assert!(verdict.starts_with("Verdict: PASS") && verdict.contains("9 passed"), "{terminal}");
+    assert!(terminal.lines().count() <= 15, "{terminal}");
     saved.run("verify", 0);
 }
 

@@ -1,7 +1,6 @@
 //! Renders the page of a service: its findings, the fault matrix, what was not tested, and then a
 //! section for each scenario.
 
-mod coverage;
 mod findings;
 mod matrix;
 mod scenarios;
@@ -17,8 +16,8 @@ use super::{
 };
 use crate::checks::format_count;
 use crate::names::Outcome;
-use crate::reports::service::result::{ObservedRisk, Scenario, ServiceResult};
-use crate::reports::text::{MAX_BLOCK_CHARS, escape_block, escape_line, escape_short};
+use crate::reports::service::result::{Scenario, ServiceResult};
+use crate::reports::text::{MAX_BLOCK_CHARS, escape_block, escape_short};
 use crate::reports::{Diagnostics, wording};
 use crate::verdict::RunReport;
 
@@ -45,7 +44,7 @@ pub(super) fn render(
     let name = tested_service(report, diagnostics).unwrap_or_else(|| String::from("services"));
     let headline = page.headline();
     let overview = html! {
-        (page.comparison())
+        @if let Some(comparison) = page.comparison() { (comparison) }
         (page.findings())
         (page.matrix())
         (crash_points(report))
@@ -69,7 +68,7 @@ impl Page<'_> {
         let summary = &self.report.summary;
         let denied = risks.iter().filter(|risk| risk.is_denied).count();
         let problems = (findings.len() + denied) as u64;
-        let inconclusive = self.count_without_not_run(Outcome::Inconclusive, summary.inconclusive);
+        let inconclusive = summary.inconclusive.saturating_sub(wording::count_not_run(self.report));
         let outcome = if problems > 0 && !wording::ran_only_controls(self.report) {
             format!("{} found", format_count(problems, "problem"))
         } else if summary.fail + summary.known == 0 && inconclusive > 0 && summary.pass > 0 {
@@ -83,41 +82,15 @@ impl Page<'_> {
         }
     }
 
-    fn comparison(&self) -> Markup {
-        let Some(comparison) = &self.result.comparison else { return html! {} };
-        let (_, headline) = comparison.headline();
-        html! {
-            section aria-labelledby="comparison" {
-                h2 id="comparison" { (escape_line(&headline)) }
-                dl {
-                    (field("Regressions", self.links(&comparison.regressions)))
-                    (field("Already there", self.links(&comparison.already_there)))
-                    (field("Accepted", list(&comparison.accepted)))
-                    (field("Changed", list(&comparison.all_changes())))
-                }
-            }
-        }
-    }
-
-    fn count_without_not_run(&self, outcome: Outcome, count: u64) -> u64 {
-        match outcome {
-            Outcome::Inconclusive => count.saturating_sub(wording::count_not_run(self.report)),
-            _ => count,
-        }
-    }
-
     fn header(&self, name: &str, headline: &str) -> Markup {
         let RunReport { run, summary, .. } = self.report;
         let not_run = wording::count_not_run(self.report);
-        let counts = super::outcome_counts(self.report)
-            .map(|(outcome, count)| (outcome, self.count_without_not_run(outcome, count)))
-            .filter(|(_, count)| *count > 0);
         html! {
             header {
                 p.brand { "ackproof · " code { (name) } }
                 h1 { (headline) }
                 ul.sum aria-label="Scenarios by outcome" {
-                    @for (outcome, count) in counts {
+                    @for (outcome, count) in wording::outcome_counts(self.report, not_run) {
                         li { (badge(outcome, &count.to_string())) }
                     }
                     @if not_run > 0 { li { (not_run_badge(&format!("{not_run} "))) } }
@@ -143,8 +116,7 @@ impl Page<'_> {
         html! { a href=[self.address(scenario)] { (escape_short(&scenario.name)) } }
     }
 
-    fn links<'s>(&self, scenarios: impl IntoIterator<Item = &'s Scenario>) -> Markup {
-        let scenarios = Vec::from_iter(scenarios);
+    fn links(&self, scenarios: &[Scenario]) -> Markup {
         html! {
             @for (position, scenario) in scenarios.iter().take(MAX_LINKS).enumerate() {
                 @if position > 0 { ", " }
@@ -154,19 +126,9 @@ impl Page<'_> {
         }
     }
 
-    fn titled_link(&self, scenario: &Scenario) -> Markup {
-        html! { (escape_line(&scenario.title)) " (" (self.link(scenario)) ")" }
-    }
-
-    fn risks_of(&self, cell_id: &str) -> Vec<&ObservedRisk> {
-        let is_own = |scenario: &Scenario| scenario.cell == cell_id;
-        let risks = self.result.risks.iter();
-        risks.filter(|risk| is_own(&risk.scenario) || risk.also_in.iter().any(is_own)).collect()
-    }
-
     /// A scenario that passed is marked if it showed a risk.
     fn badge(&self, scenario: &Scenario) -> Markup {
-        let has_risk = !self.risks_of(&scenario.cell).is_empty();
+        let has_risk = !self.result.risks_of(&scenario.cell).is_empty();
         if has_risk && scenario.outcome == Outcome::Pass {
             risk_badge()
         } else if scenario.is_not_run {

@@ -2,12 +2,11 @@
 
 use maud::{Markup, PreEscaped, html};
 
-use super::findings::{failure_fields, rerun_field};
 use super::{Page, field, list, prose, timeline};
 use crate::names::Outcome;
 use crate::reports::html::{MAX_CELLS_BYTES, RESERVED_BYTES_PER_CELL, cell, plots};
 use crate::reports::service::result::Scenario;
-use crate::reports::text::{MAX_BLOCK_CHARS, escape_block, escape_line, escape_short};
+use crate::reports::text::{escape_line, escape_short};
 use crate::reports::{long_runs, wording};
 use crate::verdict::{CellReport, FaultReport};
 
@@ -54,6 +53,7 @@ impl Page<'_> {
     }
 
     fn content(&self, cell: &CellReport) -> Markup {
+        let file_name: fn(&str) -> &str = |path| path.rsplit('/').next().unwrap_or_default();
         let timeline = self.result.timelines.get(&cell.id);
         html! {
             dl { (self.result_fields(cell)) }
@@ -66,22 +66,10 @@ impl Page<'_> {
             }
             // The reason can then lie with a server, a migration or a dependency.
             @if cell.outcome == Outcome::Inconclusive {
-                (self.log_tails(cell))
+                (cell::log_tails(self.diagnostics.logs.get(&cell.id), file_name))
             }
             (cell::values_and_deviations(cell))
             p.soft { "Took " (wording::format_seconds(cell.duration_ms)) " on " (servers(cell)) }
-        }
-    }
-
-    fn log_tails(&self, cell: &CellReport) -> Markup {
-        html! {
-            @for tail in self.diagnostics.logs.get(&cell.id).into_iter().flatten() {
-                @let file_name = tail.path.rsplit('/').next().unwrap_or_default();
-                details {
-                    summary { "The end of " (escape_line(file_name)) }
-                    pre { (escape_block(&tail.text, MAX_BLOCK_CHARS)) }
-                }
-            }
         }
     }
 
@@ -89,23 +77,20 @@ impl Page<'_> {
         let finding = self.result.finding_of(&cell.id);
         let mut failures = finding.into_iter().flat_map(|finding| finding.failures());
         let failure = failures.find(|failure| failure.scenario.cell == cell.id);
-        let next_step = wording::next_step_for_cell(cell).filter(|_| finding.is_none());
         html! {
             @if let Some(finding) = finding {
                 dt { "Finding" }
                 dd { a href="#findings" { (escape_line(&finding.headline)) } }
             }
-            @for risk in self.risks_of(&cell.id) {
+            @for risk in self.result.risks_of(&cell.id) {
                 dt { "Risk" }
                 dd { a href="#findings" { (escape_line(&risk.headline)) } }
             }
             (field("Fault", faults(&cell.faults)))
             @if let Some(failure) = failure {
-                (failure_fields(failure))
-                (rerun_field(&failure.rerun))
+                (self.fields(&failure.section(), prose))
             } @else {
                 (field("Result", prose(reason(cell))))
-                (field("Next", prose(next_step.unwrap_or_default())))
             }
         }
     }

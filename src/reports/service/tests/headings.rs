@@ -2,7 +2,27 @@
 
 use std::cmp::Ordering;
 
-use super::{Run, value};
+use super::{Cause, Outcome, Run, value};
+use crate::reports::service::explanation::live_finding;
+use crate::verdict::grounds::{Ground, LocatedGround};
+
+#[test]
+fn a_backlog_is_counted_and_is_no_loss() {
+    let mut run = Run::new();
+    run.fail_check("replay", "drained");
+    let cell = run.cell("replay");
+    cell.findings[0].events.insert(String::from("e-0007"));
+    cell.marks.lost.insert(String::from("e-0007"));
+    assert_eq!(live_finding(cell).as_deref(), Some("1 event not acknowledged"));
+
+    (cell.outcome, cell.cause) = (Outcome::Inconclusive, Some(Cause::BaselineFailed));
+    let ground = Ground::FailedCheck(cell.findings[0].clone());
+    let notes = run.notes.entry(String::from("replay")).or_default();
+    notes.ground = Some(LocatedGround { ground, is_fault_free: true });
+    let text = run.prose();
+    assert!(text.starts_with("INCONCLUSIVE: the service does not work even without"), "{text}");
+    assert!(text.contains("Reason: 1 event not acknowledged Next: correct the service"), "{text}");
+}
 
 #[test]
 fn a_commit_past_the_end_is_no_stall() {
