@@ -10,10 +10,11 @@ use super::witnesses::awaited_ids;
 use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::names::Outcome;
 use crate::plan::trial::{FAULT_FREE, Trial};
-use crate::plan::{Cell, Plan};
+use crate::plan::{Cell, Plan, UnitKind};
 use crate::reports::cell_progress::CellVerdict;
+use crate::reports::service::explanation::live_finding;
 use crate::run::execute::expected_wait_ms;
-use crate::verdict::{self, RunRecord};
+use crate::verdict::{self, CellReport, RunRecord};
 
 pub(super) struct LiveVerdicts {
     out: PathBuf,
@@ -40,8 +41,8 @@ enum CellStatus {
     Pending,
     /// With the ids of witness runs and overlaps.
     Awaits(Vec<String>),
-    /// With the reason of its report.
-    Decided(Outcome, String),
+    /// With the finding, if it has failed.
+    Decided(Outcome, Option<String>),
     /// Judging a large history takes memory and time from the units that still run.
     TooLarge,
 }
@@ -77,6 +78,27 @@ impl LiveVerdicts {
         units.map(|unit| (unit.id.clone(), expected_wait_ms(unit))).collect()
     }
 
+    /// The number of cells that get a verdict.
+    pub(super) fn total(&self) -> usize {
+        self.state().plan.iter().flat_map(|plan| &plan.cells).filter(|cell| is_shown(cell)).count()
+    }
+
+    /// What `try` calls a unit. One with a head start is not in the plan yet.
+    pub(super) fn unit_name(&self, id: &str) -> String {
+        let state = self.state();
+        let mut cells = state.plan.iter().flat_map(|plan| &plan.cells);
+        if let Some(cell) = cells.find(|cell| cell.subject == id) {
+            return display_name(cell).to_owned();
+        }
+        let mut units = state.plan.iter().flat_map(|plan| &plan.units);
+        let name = match units.find(|unit| unit.id == id).map(|unit| &unit.kind) {
+            Some(UnitKind::Baseline) => FAULT_FREE,
+            Some(UnitKind::Control(_)) => "a self-check",
+            Some(UnitKind::Subject) | None => "a further scenario",
+        };
+        name.to_owned()
+    }
+
     /// The verdicts that were waiting only for this unit. This reads histories, so it blocks.
     pub(super) fn unit_ended(&self, unit: &str, took_ms: u64) -> Vec<CellVerdict> {
         self.state().ended_units.insert(unit.to_owned(), took_ms);
@@ -104,14 +126,14 @@ impl LiveVerdicts {
             if state.reported_cells.iter().any(|reported| reported.id == cell.id) {
                 continue;
             }
-            let (outcome, reason) = match self.status(state, plan, cell, unit) {
+            let (outcome, finding) = match self.status(state, plan, cell, unit) {
                 CellStatus::Pending => continue,
                 CellStatus::Awaits(ids) => {
                     state.awaited.insert(cell.id.clone(), ids);
                     continue;
                 }
-                CellStatus::Decided(outcome, reason) => (Some(outcome), reason),
-                CellStatus::TooLarge => (None, String::new()),
+                CellStatus::Decided(outcome, finding) => (Some(outcome), finding),
+                CellStatus::TooLarge => (None, None),
             };
             if outcome == Some(Outcome::Pass) {
                 state.passed_cells.push(Cell::clone(cell));
@@ -123,7 +145,7 @@ impl LiveVerdicts {
                 name: display_name(cell).to_owned(),
                 title: cell.title.clone(),
                 outcome,
-                finding: (outcome == Some(Outcome::Fail)).then_some(reason),
+                finding,
                 took_ms: cell.subject_ids().filter_map(|id| state.ended_units.get(id)).sum(),
             });
         }
@@ -170,14 +192,22 @@ impl LiveVerdicts {
                 // The last witness run may have ended in the meantime.
                 report = judge();
             }
-            return CellStatus::Decided(report.outcome, report.reason);
+            return CellStatus::Decided(report.outcome, finding_of(&report));
         }
         if is_main_unit && !is_large && verdict::cell_has_failed_from(plan, cell, &self.run, source)
         {
-            let reason = verdict::judge_cell(plan, cell, &self.run, source).reason;
-            return CellStatus::Decided(Outcome::Fail, reason);
+            let report = verdict::judge_cell(plan, cell, &self.run, source);
+            return CellStatus::Decided(Outcome::Fail, finding_of(&report));
         }
         CellStatus::Pending
+    }
+}
+
+fn finding_of(cell: &CellReport) -> Option<String> {
+    match cell.outcome {
+        Outcome::Fail if cell.property == "try" => live_finding(cell),
+        Outcome::Fail => Some(cell.reason.clone()),
+        _ => None,
     }
 }
 

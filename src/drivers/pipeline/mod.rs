@@ -17,6 +17,7 @@ pub(crate) mod progress;
 pub(crate) mod reaper;
 pub(crate) mod record;
 pub(crate) mod server_keeper;
+mod service_progress;
 pub(crate) mod session;
 pub(crate) mod stages;
 pub(crate) mod witnesses;

@@ -10,6 +10,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 
 use super::live_verdicts::LiveVerdicts;
 use super::options::ProgressOutput;
+use super::service_progress::ServiceProgress;
 use crate::plan::Plan;
 use crate::reports::progress::{Progress, ProgressEvent, UnitEnding};
 use crate::reports::time_left::TimeLeft;
@@ -40,6 +41,8 @@ pub(super) fn start(
     let has_bar = !is_verbose() && io::stderr().is_terminal();
     let began = Instant::now();
     let mut time_left = TimeLeft::default();
+    let is_try = plan.cells.first().is_some_and(|cell| cell.property == "try");
+    let mut service_progress = (is_try && !is_verbose()).then(ServiceProgress::default);
     let task = tokio::spawn(async move {
         let mut next_estimate = began + ESTIMATE_INTERVAL;
         loop {
@@ -58,7 +61,13 @@ pub(super) fn start(
                 }
             };
             let Some(event) = received else { break };
-            display.show(&event);
+            let line = match &mut service_progress {
+                Some(progress) => {
+                    progress.line(&event, verdicts.total(), &|id| verdicts.unit_name(id))
+                }
+                None => Some(event.line()),
+            };
+            display.show_as(&event, line);
             time_left.observe(&event, began.elapsed());
             if output == ProgressOutput::Nothing {
                 continue;

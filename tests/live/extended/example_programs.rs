@@ -51,7 +51,7 @@ fn try_payments_service(
     let schema = schema.replacen(" text PRIMARY KEY", &format!(" {sql_type} PRIMARY KEY"), 1);
     std::fs::write(&schema_path, schema).expect("written");
     let message = format!(r#"{{"id":{id_template},"customer":"{{key}}","cents":{{amount}}}}"#);
-    let mut arguments = vec!["try", "--quiet", "--broker", "kafka", "--dir", &suite_dir];
+    let mut arguments = vec!["try", "--broker", "kafka", "--dir", &suite_dir];
     arguments.extend(options);
     arguments.extend(["--workers", "fixtures/workers/rust", "--schema", &schema_path]);
     arguments.extend(["--effects", "payments.order_id", "--message", &message]);
@@ -59,7 +59,9 @@ fn try_payments_service(
     arguments.extend(["--env", "SESSION_TIMEOUT_MS=6000", "--", "node", script]);
     let output = run(&arguments);
     assert_eq!(run(&["validate", &suite_dir]).exit_code, 0, "the saved suite must be valid");
-    (output.exit_code, output.stdout + &output.stderr)
+    // The terminal has only the first gaps in the coverage.
+    let summary = std::fs::read_to_string(format!("{suite_dir}/out/summary.md")).expect("a report");
+    (output.exit_code, output.stdout + &output.stderr + &summary)
 }
 
 #[test]
@@ -70,7 +72,7 @@ fn try_judges_a_service_with_text_uuid_or_integer_ids() {
         let (exit_code, printed) =
             try_payments_service("fixtures/programs/payments/payments.js", id_format, &[]);
         assert_eq!(exit_code, 0, "{printed}");
-        assert!(printed.contains("commit-fails, ") && !printed.contains("Skipped"), "{printed}");
+        assert!(printed.contains("commit-fails: ") && !printed.contains("Skipped"), "{printed}");
         assert!(!printed.contains("the SQL has no event id"), "{printed}");
     }
 }

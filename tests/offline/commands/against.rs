@@ -153,6 +153,11 @@ fn a_run_without_an_engine_compares_nothing_and_can_be_verified() {
     let output = try_in(checkouts(COMMAND, COMMAND).path(), "--against old");
     output.expect_exit_code(3);
     assert!(output.stdout.contains("INCOMPLETE COMPARISON against old"), "{}", output.stdout);
+    let printed = format!("{}{}", output.stderr, output.stdout);
+    assert!(printed.contains("INCONCLUSIVE: the servers could not be set up"), "{printed}");
+    for internal in [" cell", "@kafka", "@pulsar"] {
+        assert!(!printed.contains(internal), "{internal}: {printed}");
+    }
     let report: Value = serde_json::from_str(&output.read_file("out/report.json")).unwrap();
     assert_eq!(report["cells"][0]["scenario"], "old/fault-free");
     assert_eq!(report["cells"][0]["cause"], "environment");
