@@ -5,7 +5,6 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::EnvError;
 use crate::names::syntax::is_image_reference;
 use crate::reports::junit::TestNaming;
 
@@ -90,7 +89,7 @@ impl ServerSettings {
             problems
                 .push(format!("{REGISTRY}={text:?}: expected a registry, such as 127.0.0.1:5000"));
         }
-        problems.extend(parse_junit_names(value_of(JUNIT_NAMES)).err().map(|e| e.to_string()));
+        problems.extend(parse_junit_names(value_of(JUNIT_NAMES)).err());
         if !problems.is_empty() {
             return Err(problems);
         }
@@ -101,12 +100,11 @@ impl ServerSettings {
 }
 
 /// Parses the value of [`JUNIT_NAMES`].
-pub(crate) fn parse_junit_names(value: Option<String>) -> Result<TestNaming, EnvError> {
+pub(crate) fn parse_junit_names(value: Option<String>) -> Result<TestNaming, String> {
     let Some(text) = value.filter(|text| !text.is_empty()) else {
         return Ok(TestNaming::Versioned);
     };
-    let invalid = |expected| EnvError::new(format!("{JUNIT_NAMES}={text:?}"), expected);
-    text.parse::<TestNaming>().map_err(invalid)
+    text.parse::<TestNaming>().map_err(|expected| format!("{JUNIT_NAMES}={text:?}: {expected}"))
 }
 
 /// The directory in a variable. It is made absolute, because child processes have other working

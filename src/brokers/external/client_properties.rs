@@ -24,7 +24,7 @@ fn pattern(text: &str) -> Regex {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum PropertiesError {
+pub(super) enum PropertiesError {
     #[error(transparent)]
     Escape(#[from] InvalidEscape),
     #[error("`bootstrap.servers` is missing or invalid; set it to HOST:PORT")]

@@ -12,7 +12,6 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
 
-use super::error::ClusterError;
 use super::truststore::Certificates;
 
 /// Time limit of a connection attempt, and of each of the gateway's own requests.
@@ -31,7 +30,7 @@ pub(crate) struct Address {
 }
 
 impl Address {
-    pub(crate) fn parse(text: &str) -> std::result::Result<Self, ClusterError> {
+    pub(crate) fn parse(text: &str) -> std::result::Result<Self, String> {
         let parsed = text.rsplit_once(':').and_then(|(host, port)| {
             let host = host.trim_matches(['[', ']']);
             ServerName::try_from(host).ok()?;
@@ -40,9 +39,9 @@ impl Address {
         });
         parsed.ok_or_else(|| {
             if text.contains('@') {
-                ClusterError::AddressWithLogin
+                String::from("invalid address: expected HOST:PORT without credentials")
             } else {
-                ClusterError::Address(text.to_owned())
+                format!("invalid address `{text}`: expected HOST:PORT without a scheme")
             }
         })
     }
@@ -63,16 +62,15 @@ impl fmt::Display for Address {
     }
 }
 
-pub(super) fn tls_connector(
-    trusted: Certificates,
-) -> std::result::Result<TlsConnector, ClusterError> {
+pub(super) fn tls_connector(trusted: Certificates) -> std::result::Result<TlsConnector, String> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trusted);
     if roots.is_empty() {
-        return Err(ClusterError::NoCertificate);
+        return Err("no CA certificate found; set `ca_file` to a PEM file that has one".into());
     }
     let config = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()?
+        .with_safe_default_protocol_versions()
+        .map_err(|error| error.to_string())?
         .with_root_certificates(roots)
         .with_no_client_auth();
     Ok(TlsConnector::from(Arc::new(config)))

@@ -49,8 +49,7 @@ impl ClientCache {
         if let Some(consumer) = open.consumers_by_group.get(group) {
             return Ok(Arc::clone(consumer));
         }
-        let config = client::consumer_config(&self.bootstrap, group, client::READ_UNCOMMITTED);
-        let consumer: Arc<ObserverConsumer> = Arc::new(config.create_with_context(TracingContext)?);
+        let consumer = Arc::new(client::read_uncommitted_consumer(&self.bootstrap, group)?);
         open.consumers_by_group.insert(group.to_owned(), Arc::clone(&consumer));
         Ok(consumer)
     }

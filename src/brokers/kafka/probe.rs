@@ -54,11 +54,8 @@ impl KafkaObserver {
     }
 
     pub(super) async fn probe(&self, topic: &str) -> Result<(), BrokerError> {
-        let name = topic.to_owned();
-        let is_replicated =
-            move |reader: &ObserverConsumer| client::is_fully_replicated(reader, &name);
         if self.external_cluster.is_none()
-            && !self.clients.call(&self.reader_group, "check the replicas", is_replicated).await?
+            && !self.query_topic("check the replicas", topic, client::is_fully_replicated).await?
         {
             return Err(broker_error("probe", "a broker has not rejoined the cluster yet"));
         }

@@ -65,10 +65,6 @@ impl AdminResponse {
         format!("{} {excerpt}", self.status).trim_end().to_owned()
     }
 
-    pub fn require_success(&self, operation: &str) -> Result<(), BrokerError> {
-        if self.is_success() { Ok(()) } else { Err(broker_error(operation, &self.summary())) }
-    }
-
     pub fn outcome(&self, operation: &str) -> AdminOutcome {
         AdminOutcome { text: format!("{operation}: {}", self.summary()), holds: self.is_success() }
     }
@@ -203,7 +199,9 @@ impl AdminClient {
         if response.status == 404 {
             return Ok(None);
         }
-        response.require_success(&operation)?;
+        if !response.is_success() {
+            return Err(broker_error(&operation, &response.summary()));
+        }
         serde_json::from_str(&response.text)
             .map(Some)
             .map_err(|error| broker_error(&operation, &error))

@@ -5,7 +5,7 @@ use std::time::Instant;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::admin::broker_error;
+use super::admin::{self, broker_error};
 use super::{POLL_INTERVAL, PulsarObserver, SETTLE_TIMEOUT, namespace_path};
 use crate::brokers::BrokerError;
 use crate::wait::{self, PollOutcome};
@@ -41,7 +41,11 @@ impl PulsarObserver {
         let mut path = namespace_path(namespace);
         path.push(policy);
         let response = self.admin.request(Method::POST, &path, Some(json)).await?;
-        response.require_success(&operation)
+        if response.is_success() {
+            Ok(())
+        } else {
+            Err(broker_error(&operation, &response.summary()))
+        }
     }
 
     /// Returns the current JSON of a policy that was set to `configured`.
@@ -69,14 +73,22 @@ impl PulsarObserver {
 
     pub(super) async fn delete_namespace(&self, namespace: &str) -> Result<(), BrokerError> {
         let operation = "delete a namespace";
+        let delete = async || {
+            let response = self.request_deletion(namespace).await?;
+            admin::read_response(response).await
+        };
         wait::until(operation, Instant::now() + SETTLE_TIMEOUT, POLL_INTERVAL, || async {
-            match self.request_deletion(namespace).await {
-                Ok(response) if response.status == 404 => PollOutcome::Done(Ok(())),
+            match delete().await {
+                Ok(response) if response.is_success() || response.status == 404 => {
+                    PollOutcome::Done(Ok(()))
+                }
                 // One of its topics is being closed or loaded.
                 Ok(response) if response.status == 409 || response.status >= 500 => {
                     PollOutcome::NotYet(response.summary())
                 }
-                Ok(response) => PollOutcome::Done(response.require_success(operation)),
+                Ok(response) => {
+                    PollOutcome::Done(Err(broker_error(operation, &response.summary())))
+                }
                 Err(error) => PollOutcome::Done(Err(error)),
             }
         })

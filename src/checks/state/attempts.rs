@@ -10,8 +10,7 @@ use super::questions::Question;
 use super::{StateSpec, footprints};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::event::table::{REDIS_COLUMNS, Row, Table, TableKind};
-use crate::evidence::secrets::is_generated;
+use crate::evidence::event::table::{Row, Table, TableKind};
 
 /// One table of a run with a fault or a conflict. Both arrays hold the run first, and then its
 /// references.
@@ -28,44 +27,21 @@ impl StateSpec {
     /// Takes a run and its two references.
     pub(super) fn attempt_questions(&self, histories: [&History; 3]) -> BTreeSet<Question> {
         let mut questions = BTreeSet::new();
-        let has_fault = histories[0].events().any(|event| matches!(event, Event::Fault(_)));
+        if !histories[0].events().any(|event| matches!(event, Event::Fault(_))) {
+            return questions;
+        }
         let mut tables = self.written_tables(histories);
         tables.retain(|[_, first, _]| self.judges(first) && first.kind != TableKind::Dlq);
-        let has_other_effect = tables.iter().any(|[_, first, _]| {
-            first.writes > 0 && first.purpose.is_none() && !is_shared_key(first)
-        });
-        // A copy of an input, which is no fault, moves a metric too.
-        let may_have_metric = has_other_effect && self.withheld.is_none();
         for versions in tables.iter().filter(|versions| versions[1].kind == TableKind::Database) {
             // A table that is the service's only effect is what the test is about.
             let label = versions[1].label();
-            let has_other_table =
-                tables.iter().any(|[_, other, _]| other.writes > 0 && other.label() != label);
-            if may_have_metric && self.is_miscounted_key(versions, histories) {
-                questions.insert(Question::Metric(label));
-            } else if has_fault && has_other_table {
+            if tables.iter().any(|[_, other, _]| other.writes > 0 && other.label() != label) {
                 let constants = constant_columns(versions);
                 let candidate = Candidate { versions, histories, constants, has_conflict: false };
                 questions.extend(candidate.questions(self).unwrap_or_default());
             }
         }
         questions
-    }
-
-    /// Whether a shared Redis key is off by one for each extra or missing write. A sum of amounts
-    /// is not, and a lost update has the usual writes.
-    fn is_miscounted_key(&self, versions: &[Table; 3], histories: [&History; 3]) -> bool {
-        let [table, first, _] = versions;
-        let is_effect = self.tables.iter().any(|name| first.resolve_selector(name).is_some());
-        if is_effect || !is_shared_key(first) || table.writes == first.writes {
-            return false;
-        }
-        let differences = self.comparison(versions, histories).differences.unwrap_or_default();
-        let errors = differences.iter().map(|difference| {
-            let RowChange::Value { expected, actual, .. } = &difference.change else { return None };
-            Some(i64::from(actual.parse::<u32>().ok()?) - i64::from(expected.parse::<u32>().ok()?))
-        });
-        errors.sum::<Option<i64>>() == Some(table.writes as i64 - first.writes as i64)
     }
 
     /// `None` if a table of an overlap differs by more than a record of a conflict. `serial` has
@@ -85,15 +61,6 @@ impl StateSpec {
         }
         candidate.questions(self).filter(|_| versions[0].kind == TableKind::Database)
     }
-}
-
-/// Whether the table is one Redis key, whose members are neither events nor message keys.
-fn is_shared_key(table: &Table) -> bool {
-    let [key_column, ..] = REDIS_COLUMNS;
-    let keys = BTreeSet::from_iter(rows(table).iter().map(|row| row.values.get(key_column)));
-    let is_own =
-        |row: &Row| !row.events.is_empty() || row.values.values().any(|value| is_generated(value));
-    table.columns == REDIS_COLUMNS && keys.len() == 1 && !rows(table).iter().any(is_own)
 }
 
 impl Candidate<'_> {
@@ -222,27 +189,6 @@ mod tests {
         let run = format!("{LOG},o=e-2 n=1 status=503 sum=9");
         assert_eq!(judge([LOG, &run], "o=e-1", &[]), (Violated, 0));
         assert_eq!(judge([LOG, &run], "o=e-1,o=e-1", &[fault()]), (Violated, 0));
-    }
-
-    #[test]
-    fn a_shared_redis_counter_is_a_question_but_a_sum_or_a_lost_update_fails() {
-        let run = |value: u32, writes: u64, payments: &str| {
-            let columns = REDIS_COLUMNS.map(String::from).into();
-            let counter = Table { columns, writes, ..table("n", &format!("key=n value={value}")) };
-            history_from(&[counter, table("payments", payments)], None, &[])
-        };
-        for (value, writes, payments, expected) in [
-            (11, 11, "o=e-1", Indeterminate),
-            (9, 9, "o=e-1", Indeterminate),
-            (15, 11, "o=e-1", Violated),
-            (9, 10, "o=e-1", Violated),
-            (11, 11, "", Violated),
-        ] {
-            let [actual, serial] = [run(value, writes, payments), run(10, 10, payments)];
-            let spec = StateSpec::default();
-            let (examination, _) = spec.compare(&actual, [&serial; 2], true, SettingNames::FLAGS);
-            assert_eq!(examination.finding.result, expected, "{value} after {writes} writes");
-        }
     }
 
     #[test]

@@ -15,7 +15,6 @@ pub(crate) enum Question {
     BatchVersion(String),
     AttemptColumn(String),
     AttemptLog(String),
-    Metric(String),
     FewerCopies(String),
     SwappedColumn(String),
 }
@@ -26,7 +25,6 @@ impl Question {
         match self {
             Self::BatchVersion(column)
             | Self::AttemptColumn(column)
-            | Self::Metric(column)
             | Self::SwappedColumn(column) => Some(column),
             Self::AttemptLog(_) | Self::FewerCopies(_) => None,
         }
@@ -36,10 +34,7 @@ impl Question {
     pub(crate) fn growing_table(&self) -> Option<&String> {
         match self {
             Self::AttemptLog(table) | Self::FewerCopies(table) => Some(table),
-            Self::BatchVersion(_)
-            | Self::AttemptColumn(_)
-            | Self::Metric(_)
-            | Self::SwappedColumn(_) => None,
+            Self::BatchVersion(_) | Self::AttemptColumn(_) | Self::SwappedColumn(_) => None,
         }
     }
 }
@@ -56,10 +51,6 @@ impl fmt::Display for Question {
                 f,
                 "{column} changes after a fault or a conflict, which is right only if it records \
                  attempts"
-            ),
-            Self::Metric(table) => write!(
-                f,
-                "{table} does not count each event exactly once, which is right only for a metric"
             ),
             Self::FewerCopies(topic) => write!(
                 f,

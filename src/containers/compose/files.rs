@@ -7,7 +7,6 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
-use super::error::ComposeError;
 use super::project::{Project, invalid_output};
 use crate::evidence::secrets::redact;
 use crate::suite::parse::parse_document;
@@ -29,10 +28,10 @@ const AS_YAML: &str = "--format=yaml";
 impl Project {
     /// Reads the services of every profile that Compose can load. A later file overrides an earlier
     /// one.
-    pub(crate) fn read(files: &[impl AsRef<Path>]) -> Result<Self, ComposeError> {
+    pub(crate) fn read(files: &[impl AsRef<Path>]) -> Result<Self, String> {
         let files: Vec<&Path> = files.iter().map(AsRef::as_ref).collect();
         if let Some(file) = files.iter().find(|file| !file.is_file()) {
-            return Err(ComposeError::NoFile(file.to_path_buf()));
+            return Err(format!("Compose file `{}` not found", file.display()));
         }
         let mut project = match read_document(&files, &["*"]) {
             Ok(document) => project_of(document, &files)?,
@@ -51,7 +50,7 @@ impl Project {
 }
 
 /// An unused profile can need a file that a checkout lacks, such as a production `env_file`.
-fn read_valid_profiles(files: &[&Path]) -> Result<Project, ComposeError> {
+fn read_valid_profiles(files: &[&Path]) -> Result<Project, String> {
     let listed = config(files, &[], "--profiles")?;
     let mut pending: Vec<&str> = listed.lines().collect();
     let mut valid: Vec<&str> = Vec::new();
@@ -61,7 +60,7 @@ fn read_valid_profiles(files: &[&Path]) -> Result<Project, ComposeError> {
             valid.push(*profile);
             if let Err(error) = read_document(files, &valid) {
                 valid.pop();
-                errors.insert((*profile).to_owned(), error.to_string());
+                errors.insert((*profile).to_owned(), error);
             }
         }
         if errors.len() == pending.len() {
@@ -74,14 +73,14 @@ fn read_valid_profiles(files: &[&Path]) -> Result<Project, ComposeError> {
 }
 
 /// Compose cannot print a project as JSON if a key in `build.ssh` has a path.
-fn read_document(files: &[&Path], profiles: &[&str]) -> Result<Value, ComposeError> {
+fn read_document(files: &[&Path], profiles: &[&str]) -> Result<Value, String> {
     match config(files, profiles, AS_JSON) {
         Ok(json) => serde_json::from_str(&json).map_err(invalid_output),
         Err(_) => parse_document(&config(files, profiles, AS_YAML)?).map_err(invalid_output),
     }
 }
 
-fn project_of(document: Value, files: &[&Path]) -> Result<Project, ComposeError> {
+fn project_of(document: Value, files: &[&Path]) -> Result<Project, String> {
     let look_up = |name: &str| std::env::var(name).ok().or_else(|| project_variable(files, name));
     Project::from_document(document, &look_up)
 }
@@ -102,7 +101,7 @@ fn project_variable(files: &[&Path], name: &str) -> Option<String> {
     project.services.get("reader")?.owned_variables().remove(name)
 }
 
-fn config(files: &[&Path], profiles: &[&str], option: &str) -> Result<String, ComposeError> {
+fn config(files: &[&Path], profiles: &[&str], option: &str) -> Result<String, String> {
     let mut command = compose_command()?;
     for file in files {
         command.arg("--file").arg(file);
@@ -114,16 +113,16 @@ fn config(files: &[&Path], profiles: &[&str], option: &str) -> Result<String, Co
     output_of(command)
 }
 
-fn output_of(mut command: Command) -> Result<String, ComposeError> {
-    let output = command.output()?;
+fn output_of(mut command: Command) -> Result<String, String> {
+    let output = command.output().map_err(|error| format!("cannot run Compose: {error}"))?;
     if !output.status.success() {
         let message = String::from_utf8_lossy(&output.stderr);
-        return Err(ComposeError::Config(redact(message.trim()).into_owned()));
+        return Err(format!("`docker compose config` failed: {}", redact(message.trim())));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-pub(crate) fn compose_command() -> Result<Command, ComposeError> {
+pub(crate) fn compose_command() -> Result<Command, String> {
     let command_of = |words: &[&str]| {
         let mut command = Command::new(words[0]);
         command.args(&words[1..]);
@@ -134,7 +133,9 @@ pub(crate) fn compose_command() -> Result<Command, ComposeError> {
             return Ok(command_of(words));
         }
     }
-    Err(ComposeError::NotInstalled)
+    Err(String::from(
+        "neither `docker compose` nor `docker-compose` works: install Docker Compose 2 or newer",
+    ))
 }
 
 /// Adds the override file that a plain `docker compose up` merges into a lone default file.

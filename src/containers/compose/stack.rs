@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use super::broker::BrokerSettings;
 use super::database::DatabaseSettings;
-use super::error::ComposeError;
 use super::files::missing_override;
 use super::host_ports::{self, HostPort};
 use super::kind::ServiceKind;
@@ -116,7 +115,7 @@ pub(crate) struct Gateway {
 }
 
 /// The files are read once, so that all units have the same project.
-pub(crate) fn load_project(files: &[String]) -> Result<Arc<Project>, ComposeError> {
+pub(crate) fn load_project(files: &[String]) -> Result<Arc<Project>, String> {
     static PROJECTS: PerRound<BTreeMap<Vec<String>, Arc<Project>>> = PerRound::new(BTreeMap::new());
     let mut projects = PROJECTS.lock();
     if !projects.contains_key(files) {
@@ -126,7 +125,7 @@ pub(crate) fn load_project(files: &[String]) -> Result<Arc<Project>, ComposeErro
 }
 
 impl Stack {
-    pub(crate) fn load(files: &[String], selection: &Selection) -> Result<Self, ComposeError> {
+    pub(crate) fn load(files: &[String], selection: &Selection) -> Result<Self, String> {
         let mut stack = Self::select(load_project(files)?, selection)?;
         stack.started().try_for_each(refuse_missing_dockerfile)?;
         stack.notes.extend(missing_override(files).map(|file| Note::MissingOverride { file }));
@@ -134,15 +133,14 @@ impl Stack {
         Ok(stack)
     }
 
-    pub(super) fn select(
-        project: Arc<Project>,
-        selection: &Selection,
-    ) -> Result<Self, ComposeError> {
+    pub(super) fn select(project: Arc<Project>, selection: &Selection) -> Result<Self, String> {
         let mut services = Vec::new();
         for name in &selection.services {
             let service = project.service(name)?;
             if service.kind() != ServiceKind::Other {
-                return Err(ComposeError::NotAConsumer(name.clone()));
+                return Err(format!(
+                    "`{name}` is a broker or a database: name the consumer instead"
+                ));
             }
             services.push(service);
         }

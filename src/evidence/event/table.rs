@@ -8,8 +8,6 @@ use serde::{Deserialize, Serialize};
 pub(crate) const EVENT_COLUMN: &str = "event";
 /// After the name of a foreign key, names the event in the row that it refers to.
 pub(crate) const REFERENCED_EVENT_SUFFIX: &str = "->event";
-/// The columns of the table that has the Redis keys of one pattern.
-pub(crate) const REDIS_COLUMNS: [&str; 3] = ["key", "member", "value"];
 
 /// A table, or a topic with one row per message.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::Path;
 
-use super::error::LoadError;
 use crate::names::encoding::decode;
 
-pub(super) const MAX_FILE_BYTES: u64 = 16 << 20;
+const MAX_FILE_BYTES: u64 = 16 << 20;
+pub(super) const FOLDER_ADVICE: &str = "pass its folder as a further message schema";
 
 #[derive(Debug)]
 pub(crate) struct SchemaFile {
@@ -18,19 +18,20 @@ pub(crate) struct SchemaFile {
     pub imports: Vec<String>,
 }
 
-pub(super) fn read_bytes(file: &Path) -> Result<Vec<u8>, LoadError> {
-    let metadata = fs::metadata(file)?;
+pub(super) fn read_bytes(file: &Path) -> Result<Vec<u8>, String> {
+    let unreadable = |error: std::io::Error| format!("cannot read it: {error}");
+    let metadata = fs::metadata(file).map_err(unreadable)?;
     if !metadata.is_file() {
-        return Err(LoadError::NotRegular);
+        return Err(String::from("it is not a regular file"));
     }
     if metadata.len() > MAX_FILE_BYTES {
-        return Err(LoadError::TooLarge);
+        return Err(format!("it exceeds {} MiB", MAX_FILE_BYTES >> 20));
     }
-    Ok(fs::read(file)?)
+    fs::read(file).map_err(unreadable)
 }
 
-pub(super) fn read_text(file: &Path) -> Result<String, LoadError> {
-    let text = decode(&read_bytes(file)?).map_err(LoadError::Syntax)?;
+pub(super) fn read_text(file: &Path) -> Result<String, String> {
+    let text = decode(&read_bytes(file)?)?;
     // Only LF ends a comment in a `.proto` file.
     Ok(if text.contains('\n') { text } else { text.replace('\r', "\n") })
 }

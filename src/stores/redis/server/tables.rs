@@ -10,10 +10,12 @@ use super::purpose;
 use crate::checks::state::StateSpec;
 use crate::effects::formats::to_text;
 use crate::effects::rows::{MAX_ROWS, clock_columns, from_fields};
-use crate::evidence::event::table::{Purpose, REDIS_COLUMNS, Row, Seed, Table, TableKind};
+use crate::evidence::event::table::{Purpose, Row, Seed, Table, TableKind};
 use crate::evidence::secrets::digest;
 use crate::stores::redis::keys::Key;
 use crate::stores::redis::usage::{Usage, hash_of};
+
+const COLUMNS: [&str; 3] = ["key", "member", "value"];
 
 type KeyedItem<'a> = (&'a Key, &'a Item);
 
@@ -28,7 +30,7 @@ pub(super) fn of(
         kind: TableKind::Database,
         schema: server.to_owned(),
         name,
-        columns: REDIS_COLUMNS.map(String::from).into(),
+        columns: COLUMNS.map(String::from).into(),
         writes,
         purpose,
         ..Table::default()
@@ -123,7 +125,7 @@ fn digests(items: &[KeyedItem<'_>]) -> BTreeMap<String, String> {
             *sum = sum.wrapping_add(hash);
         }
     }
-    let columns = REDIS_COLUMNS.into_iter().zip(sums);
+    let columns = COLUMNS.into_iter().zip(sums);
     columns.map(|(column, sum)| (column.to_owned(), digest(column, &sum.to_string()))).collect()
 }
 
@@ -131,7 +133,7 @@ fn to_rows(spec: &StateSpec, items: &[KeyedItem<'_>]) -> Vec<Row> {
     let to_row = |(key, item): &KeyedItem<'_>| {
         let values: [Value; 3] =
             [to_text(&key.name).into(), item.member.clone().into(), item.value.clone()];
-        from_fields(spec, REDIS_COLUMNS.map(String::from).into_iter().zip(values))
+        from_fields(spec, COLUMNS.map(String::from).into_iter().zip(values))
     };
     items.iter().map(to_row).collect()
 }

@@ -6,7 +6,6 @@ use apache_avro::Schema;
 use apache_avro::schema::{DecimalSchema, InnerDecimalSchema, RecordField};
 use serde_json::Value;
 
-use super::super::error::LoadError;
 use super::names;
 
 /// Bounds the work for one message. Null takes no bytes, so a few bytes can claim any number.
@@ -23,10 +22,11 @@ pub(super) struct Types {
 }
 
 impl Types {
-    pub(super) fn parse(mut json: Value) -> Result<Self, LoadError> {
+    pub(super) fn parse(mut json: Value) -> Result<Self, String> {
         names::accept_all();
         simplify(&mut json);
-        let root = Schema::parse_str(&json.to_string())?;
+        let root = Schema::parse_str(&json.to_string())
+            .map_err(|error| format!("invalid Avro schema: {error}"))?;
         let mut definitions = BTreeMap::new();
         collect_definitions(&root, &mut definitions);
         Ok(Self { root, definitions })

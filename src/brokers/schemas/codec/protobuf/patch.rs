@@ -17,8 +17,7 @@ struct Record {
     bytes: Vec<u8>,
 }
 
-/// Encodes a value that was decoded from `original` and then edited.
-pub(crate) fn patch(
+pub(super) fn patch(
     message: &MessageDescriptor,
     original: &[u8],
     value: &Value,

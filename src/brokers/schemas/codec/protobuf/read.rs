@@ -25,7 +25,7 @@ struct Reader {
     depth: usize,
 }
 
-pub(crate) fn decode(
+pub(super) fn decode(
     message: &MessageDescriptor,
     bytes: &[u8],
     purpose: Purpose,
