@@ -35,8 +35,17 @@ pub(in crate::run) fn on_database_frame(
     if meaning.completes(Operation::Commit) && !is_of_poll {
         gate_of(context).on_commit(event);
     }
-    let must_wait = gate_of(context).on_statement(event, process, &statements::describe(meaning)?);
+    let must_wait = match statements::describe(meaning) {
+        Some(statement) => gate_of(context).on_statement(event, process, &statement),
+        None => takes_snapshot(frame) && gate_of(context).awaits_turn(event, process),
+    };
     must_wait.then(|| injection(ProxyAction::Pause))
+}
+
+/// PostgreSQL takes a query's snapshot before its `Execute`. If only that waited for its turn, a
+/// witness run would read stale rows, and so repeat the race that it must rule out.
+fn takes_snapshot(frame: &Frame) -> bool {
+    frame.kind == "Parse" || frame.kind == "Bind"
 }
 
 /// Each instance usually has one event of the pair. Ids decide only otherwise, because two messages

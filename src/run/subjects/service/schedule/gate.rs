@@ -31,6 +31,11 @@ struct EventState {
     points: HoldPoints,
     statements: usize,
     is_committing: bool,
+    /// Whether its latest statement is a plain COMMIT, which waits for no row lock.
+    is_at_commit: bool,
+    /// The place in `commits` of a released COMMIT. The event that waited for its locks can get
+    /// its own response first.
+    commit_index: Option<usize>,
     paused: Option<Process>,
 }
 
@@ -62,6 +67,8 @@ impl Gate {
         let state = &mut self.events[index];
         let point = state.points.advance(statement);
         state.is_committing |= point.is_some_and(|point| point.is_commit);
+        state.is_at_commit = statement.commits && !statement.writes;
+        state.commit_index = None;
         state.statements += 1;
         let is_held = index == 0 && point.is_some_and(|point| Some(point.number) == self.hold);
         if is_held {
@@ -70,18 +77,23 @@ impl Gate {
         if is_held || state.statements <= MAX_STATEMENTS_PER_EVENT {
             self.statements.push((event, statement.text.clone()));
         }
-        let must_wait = is_held || self.turns.front().is_some_and(|turn| *turn != event);
-        if must_wait {
-            state.paused = Some(process.clone());
-        }
-        must_wait
+        is_held || self.awaits_turn(event, process)
+    }
+
+    /// Returns whether it is the other event's turn, so that a request of this one must wait.
+    pub(super) fn awaits_turn(&mut self, event: u32, process: &Process) -> bool {
+        let is_early = self.turns.front().is_some_and(|turn| *turn != event);
+        let state = self.events.iter_mut().find(|state| state.event == event);
+        let Some(state) = state.filter(|_| is_early) else { return false };
+        state.paused = Some(process.clone());
+        true
     }
 
     /// The server has confirmed a commit.
     pub(super) fn on_commit(&mut self, event: u32) {
         let Some(state) = self.events.iter_mut().find(|state| state.event == event) else { return };
         if take(&mut state.is_committing) {
-            self.commits.push(event);
+            self.commits.insert(state.commit_index.take().unwrap_or(self.commits.len()), event);
             if self.turns.front() == Some(&event) {
                 self.turns.pop_front();
             }
@@ -90,7 +102,9 @@ impl Gate {
 
     pub(super) fn release(&mut self) {
         self.hold = None;
-        self.held = None;
+        if self.held.take().is_some() && self.events[0].is_at_commit {
+            self.events[0].commit_index = Some(self.commits.len());
+        }
     }
 
     pub(super) fn blocks(&self, process: &Process) -> bool {
@@ -136,10 +150,28 @@ mod tests {
     }
 
     #[test]
+    fn a_released_commit_precedes_the_one_that_waited_for_it_unless_it_is_retried() {
+        for (retry, expected) in [(&[][..], [1, 2]), (&["write", "commit"], [2, 1])] {
+            let mut gate = Gate::new(&[1, 2], Some(1), BTreeSet::new());
+            send(&mut gate, 1, "write");
+            assert!(send(&mut gate, 1, "commit"));
+            send(&mut gate, 2, "write, commit");
+            gate.release();
+            gate.on_commit(2);
+            for text in retry {
+                send(&mut gate, 1, text);
+            }
+            gate.on_commit(1);
+            assert_eq!(gate.commits, expected);
+        }
+    }
+
+    #[test]
     fn a_turn_ends_at_the_commit_of_a_write() {
         let mut gate = Gate::new(&[1, 2], None, BTreeSet::new());
         gate.turns.extend([1, 2, 1]);
-        assert!(send(&mut gate, 2, "read"));
+        assert!(!gate.awaits_turn(1, &instance(1)));
+        assert!(gate.awaits_turn(2, &instance(2)));
         for (text, is_still_blocked) in [("commit", true), ("write, commit", false)] {
             assert!(!send(&mut gate, 1, text));
             gate.on_commit(1);
