@@ -39,7 +39,7 @@ def main() -> None:
     book = Path(sys.argv[1]).resolve()
     pages = {path: Page(path) for path in sorted(book.rglob("*.html"))}
     problems = [
-        f"{path.name}: broken link {link}"
+        f"{path.relative_to(book)}: broken link {link}"
         for path, page in pages.items()
         for link in page.links
         if is_broken(link, path, pages)

@@ -253,7 +253,7 @@ pub fn init(dir: &Path, options: InitOptions) -> Result<String, Problem> {
     let quoted_dir = shell_quote(&dir.display().to_string());
     let _ = writeln!(text, "\nRun the suite with the built-in Rust worker:");
     let _ = writeln!(text, "  ackproof run {quoted_dir} --workers rust");
-    let _ = writeln!(text, "Or run it with your own worker (see docs/workers.md):");
+    let _ = writeln!(text, "Or run it with your own worker (see docs/conformance/workers.md):");
     let _ = writeln!(text, "  ackproof run {quoted_dir} --workers YOUR_WORKER_DIR");
     Ok(text)
 }

@@ -53,7 +53,9 @@ impl Error {
                 for problem in problems {
                     stderr::message(problem);
                 }
-                stderr::message("nothing was run; see docs/cli.md for the environment variables");
+                stderr::message(
+                    "nothing was run; see docs/reference/cli.md for the environment variables",
+                );
             }
             Self::Usage(message) | Self::Inconclusive(message) => stderr::message(message),
             // The signal handler has printed a message.

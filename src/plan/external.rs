@@ -102,7 +102,7 @@ pub(crate) fn restrict(
         cell.unsupported = Some(MissingCapability {
             capability: String::from(BROKER_CONTROL),
             reason: format!("the scenario or one of its controls needs {need}"),
-            url: String::from("docs/external-clusters.md"),
+            url: String::from("docs/running/external-clusters.md"),
         });
         cell.subject.clear();
         cell.baseline.clear();

@@ -69,7 +69,7 @@ pub(super) fn missing_feature(
         variants.iter().any(feature.is_used).then(|| MissingCapability {
             capability: (*name).to_owned(),
             reason: format!("available from {broker} {since}, but the broker is {pin}"),
-            url: String::from("docs/images.md"),
+            url: String::from("docs/running/images.md"),
         })
     })
 }

@@ -154,7 +154,7 @@ fn test_case(
     case
 }
 
-/// Follows the table of outcomes in `docs/reports.md`.
+/// Follows the table of outcomes in `docs/results/reports.md`.
 fn cell_status(cell: &CellReport, report: &RunReport, diagnostics: &Diagnostics) -> TestCaseStatus {
     let mut status = match cell.outcome {
         Outcome::Pass => return TestCaseStatus::success(),

@@ -94,7 +94,7 @@ pub(super) fn is_known(unit: &Unit, id: &str) -> bool {
 }
 
 /// The original id of the n-th event and, if the unit has a `fresh-id` redriver, the new id that it
-/// assigns (`docs/worker-patterns.md`).
+/// assigns (`docs/reference/worker-patterns.md`).
 pub fn possible_ids(unit: &Unit, ordinal: u32) -> Vec<String> {
     let original = event_id(ordinal);
     let renames = unit.workers.values().any(|spec| spec.pattern.as_deref() == Some(FRESH_ID));

@@ -27,7 +27,7 @@ const MAX_PREFIX_BYTES: usize = 100;
 /// What a client's properties do not say about their cluster.
 const ASSUMED_CLUSTER: &str = "{broker: kafka, vendor: unknown vendor, version: 4.3.1}";
 
-/// The keys are described in `docs/external-clusters.md`, and listed in `cluster_spelling`.
+/// The keys are described in `docs/running/external-clusters.md`, and listed in `cluster_spelling`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ClusterFile {

@@ -26,7 +26,7 @@ impl Display for Symptom {
     }
 }
 
-/// `docs/promises.md` describes each one.
+/// `docs/suites/promises.md` describes each one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum SymptomKind {

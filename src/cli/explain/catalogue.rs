@@ -3,7 +3,7 @@
 use crate::checks::state::risks::Risk;
 use crate::suite::notation::is_same_keyword;
 
-const CATALOGUE: &str = include_str!("../../../docs/catalogue.md");
+const CATALOGUE: &str = include_str!("../../../docs/results/catalogue.md");
 const CODE_FENCE: &str = "```";
 
 struct Entry {

@@ -73,7 +73,7 @@ impl WitnessPlanner {
                         cell.unsupported = Some(MissingCapability {
                             capability,
                             reason,
-                            url: String::from("docs/races.md"),
+                            url: String::from("docs/results/races.md"),
                         });
                         has_skipped = true;
                     }

@@ -64,7 +64,7 @@ pub(crate) enum ConfigError {
 pub(crate) enum OptionError {
     #[error(
         "unknown to the worker for {library}: {}; correct or remove each \
-         (docs/worker-options.md has the names and units)",
+         (docs/reference/worker-options.md has the names and units)",
         join(.options, ", ")
     )]
     Unknown { library: String, options: Vec<UnknownOption> },

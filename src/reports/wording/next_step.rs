@@ -72,8 +72,8 @@ pub fn next_step_for_cause(cause: Cause) -> &'static str {
         Cause::RunnerError => {
             "if the worker rejected an unsupported option or keyword, unset it in \
              `client_options` or declare the capability in `needs`; if it violated the \
-             protocol, fix the worker (docs/workers.md); otherwise this is an ackproof bug: \
-             rerun the cell with --keep and report it with its history"
+             protocol, fix the worker (docs/conformance/workers.md); otherwise this is an \
+             ackproof bug: rerun the cell with --keep and report it with its history"
         }
         Cause::DamagedEvidence => {
             "the evidence is missing, truncated or was modified after the run; restore the \

@@ -112,7 +112,7 @@ impl WorkerManifest {
         Some(MissingCapability {
             capability: format!("pattern {missing}"),
             reason: format!("worker `{}` does not implement this pattern", self.name),
-            url: "docs/workers.md".to_owned(),
+            url: "docs/conformance/workers.md".to_owned(),
         })
     }
 }

@@ -171,7 +171,7 @@ rules! {
     NobodyLeft "nobody-left" "no process is left to take over after a crash"
         "use `then: restart`, or add a second consumer"
     PointNotPassed "point-not-passed" "a worker's role never reaches a failpoint"
-        "use a failpoint that the role reaches; see docs/workers.md"
+        "use a failpoint that the role reaches; see docs/conformance/workers.md"
     NoAckTimeout "no-ack-timeout" "an ack timeout is required but not set"
         "set the ack timeout in the worker's `options`"
     WithheldButCreated "withheld-but-created" "a DLQ resource is both withheld and created"

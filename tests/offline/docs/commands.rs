@@ -47,7 +47,7 @@ fn an_unknown_option_is_reported() {
 #[test]
 fn the_tutorial_commands_succeed() {
     let directory = tempfile::tempdir().unwrap();
-    let mut commands = commands(page("docs/writing-suites.md"));
+    let mut commands = commands(page("docs/suites/writing-suites.md"));
     let names: Vec<&str> = commands.iter().map(|arguments| arguments[0].as_str()).collect();
     assert_eq!(names, ["init", "validate", "run"]);
     // `plan` takes the same selection as `run` and needs no server.

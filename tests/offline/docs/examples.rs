@@ -111,12 +111,12 @@ fn yaml_examples_are_valid() {
 #[test]
 fn a_mistake_in_each_kind_of_example_is_reported() {
     for (path, right, wrong, expected) in [
-        ("docs/selecting.md", "levels:", "tiers:", "tiers"),
-        ("docs/writing-suites.md", "before_ack", "before_lunch", "before_lunch"),
-        ("docs/faults.md", "worker: consumer", "worker: stranger", "stranger"),
-        ("docs/publishing-conformance.md", "contact:", "phone:", "phone"),
-        ("docs/ci.md", "\n  with:", "\nwith:", "these lines are not in"),
-        ("docs/checks.md", "yaml scenario", "yaml skip", "unknown tag `skip`"),
+        ("docs/upgrades/selecting.md", "levels:", "tiers:", "tiers"),
+        ("docs/suites/writing-suites.md", "before_ack", "before_lunch", "before_lunch"),
+        ("docs/suites/faults.md", "worker: consumer", "worker: stranger", "stranger"),
+        ("docs/conformance/publishing-conformance.md", "contact:", "phone:", "phone"),
+        ("docs/running/ci.md", "\n  with:", "\nwith:", "these lines are not in"),
+        ("docs/suites/checks.md", "yaml scenario", "yaml skip", "unknown tag `skip`"),
     ] {
         let changed = Page::parse(path, &page(path).text.replace(right, wrong));
         let problems = invalid_examples(&changed).join("\n");
@@ -126,7 +126,7 @@ fn a_mistake_in_each_kind_of_example_is_reported() {
 
 #[test]
 fn the_matrix_example_expands_as_described() {
-    let directory = validate(page("docs/reusing-scenarios.md")).unwrap();
+    let directory = validate(page("docs/suites/reusing-scenarios.md")).unwrap();
     let ids: Vec<String> = suite::load(&[directory.path()])
         .scenarios()
         .map(|(_, _, scenario)| scenario.id.value.clone())

@@ -16,9 +16,9 @@ const END: &str = "<!-- end generated -->\n";
 /// The path and expected text of each page that has a generated section.
 fn expected_pages() -> [(&'static str, String); 3] {
     let sections = [
-        ("docs/cli.md", help(&definition(), &["ackproof"])),
-        ("docs/suite-reference.md", suite_reference()),
-        ("docs/delivery-contract.md", contract_table()),
+        ("docs/reference/cli.md", help(&definition(), &["ackproof"])),
+        ("docs/reference/suite-reference.md", suite_reference()),
+        ("docs/conformance/delivery-contract.md", contract_table()),
     ];
     sections.map(|(path, section)| {
         let text = fs::read_to_string(path).unwrap();

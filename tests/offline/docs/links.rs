@@ -47,8 +47,8 @@ fn relative_links_resolve() {
 #[test]
 fn missing_files_and_headings_are_reported() {
     let text = "# 1. A `b`\n[ok](#1-a-b) [ok](../LICENSE) [ok](https://example.org) `[ok](x)`\n\
-                [`a`](#c) ![b](gone.png) [c](ci.md#gone)\n[d]: gone.md\n";
-    let expected = ["#c", "gone.png", "ci.md#gone", "gone.md"];
+                [`a`](#c) ![b](gone.png) [c](README.md#gone)\n[d]: gone.md\n";
+    let expected = ["#c", "gone.png", "README.md#gone", "gone.md"];
     let expected = expected.map(|target| format!("broken link {target}"));
     assert_eq!(broken_links(&Page::parse("docs/example.md", text)), expected);
 }
@@ -64,7 +64,7 @@ fn the_contents_list_every_page() {
 /// Messages and comments cite pages by their path in the repository.
 #[test]
 fn pages_that_the_source_cites_exist() {
-    let citation = Regex::new(r"docs/[a-z-]+\.md(#[a-z0-9_-]+)?").unwrap();
+    let citation = Regex::new(r"docs/[a-z/-]+\.md(#[a-z0-9_-]+)?").unwrap();
     let mut citations = 0;
     for path in find_files(Path::new("src"), "rs") {
         let source = std::fs::read_to_string(&path).unwrap();

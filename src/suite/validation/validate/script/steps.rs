@@ -61,7 +61,7 @@ fn fault_help(error: &RequestFaultError) -> String {
     };
     match nearest {
         Some(method) => format!("did you mean `{method}`?"),
-        None => String::from("docs/faults.md describes the requests, actions and errors"),
+        None => String::from("docs/suites/faults.md describes the requests, actions and errors"),
     }
 }
 
