@@ -299,7 +299,7 @@ impl<'a> Attempt<'a> {
         })?;
         let mut retry = self.work.iter().filter(|step| step.first_us > mark.first_us);
         let asks_store = retry.clone().any(|step| step.is(Write));
-        let is_skipped = asks_store && retry.all(|step| step.uses_store() && !is_blocked(step));
+        let is_skipped = asks_store && retry.all(|step| step.uses_store() && !step.is_blocked());
         let is_shown = is_mark && previous.is_failure() && is_skipped && self.is_responsible();
         is_shown.then_some(CauseKind::MarkedDespiteError)
     }
