@@ -35,41 +35,23 @@ static START_SLOTS: LazyLock<StartSlots> = LazyLock::new(|| StartSlots::for_core
 pub(super) struct UnitActivity(Mutex<Option<StartSlot>>);
 
 fn start_slot_of(context: &UnitContext) -> MutexGuard<'_, Option<StartSlot>> {
-    context.progress().activity.0.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn now(context: &UnitContext) -> Time {
-    context.progress().supervisor.status().time
-}
-
-/// The total time in which some process of the unit had work, and waited for a CPU.
-pub(in crate::run) fn starved_for(context: &UnitContext) -> Duration {
-    now(context).starved
-}
-
-/// Whether a service wants clearly more CPU time than when it idles.
-pub(in crate::run) fn is_computing(context: &UnitContext) -> bool {
-    context.progress().supervisor.status().is_computing
+    context.supervisor().activity.0.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 pub(in crate::run) async fn sample_transactions(context: &UnitContext) {
     if let Ok(count) = context.postgres().count_working_transactions().await {
         let in_stores = stores::count_open_work(context);
-        context.progress().supervisor.observe(Observation::Transactions(count + in_stores));
+        context.supervisor().observe(Observation::Transactions(count + in_stores));
     }
 }
 
 /// Takes the latest sample as the way in which the services idle.
 pub(in crate::run) fn accept_as_idle(context: &UnitContext) {
-    let supervisor = &context.progress().supervisor;
-    let load = supervisor.load();
+    let supervisor = context.supervisor();
+    let load = supervisor.tracker().load();
     supervisor.observe(Observation::IdleLoad(load.clone()));
     let Load { cpu_percent, transactions } = load;
     context.recorder.record(Event::BusyWhenIdle { cpu_percent, transactions });
-}
-
-pub(in crate::run) fn is_busy_when_idle(context: &UnitContext) -> bool {
-    context.progress().supervisor.is_busy_when_idle()
 }
 
 /// Uses the result of the fault-free runs, because after a fault any activity may be recovery.
@@ -77,7 +59,7 @@ pub(in crate::run) fn inherit_idle_level(context: &UnitContext, references: &[Hi
     for event in references.iter().flat_map(History::events) {
         if let Event::BusyWhenIdle { cpu_percent, transactions } = event {
             let load = Load { cpu_percent: cpu_percent.clone(), transactions: *transactions };
-            context.progress().supervisor.observe(Observation::IdleLoad(load));
+            context.supervisor().observe(Observation::IdleLoad(load));
         }
     }
 }
@@ -103,11 +85,11 @@ pub(in crate::run) struct Stopwatch(Time);
 
 impl Stopwatch {
     pub(in crate::run) fn start(context: &UnitContext) -> Self {
-        Self(now(context))
+        Self(context.supervisor().status().time)
     }
 
     pub(in crate::run) fn span(&self, context: &UnitContext) -> Span {
-        now(context).since(self.0)
+        context.supervisor().status().time.since(self.0)
     }
 
     pub(in crate::run) fn elapsed(&self) -> Duration {
@@ -187,7 +169,7 @@ fn publish(context: &UnitContext, samples: &Samples, period: &StarvedPeriod) {
     }
     let observation =
         Observation::Cpu { percent: cpu_percent, length: period.length, starved: period.starved };
-    context.progress().supervisor.observe(observation);
+    context.supervisor().observe(observation);
     context.deadline.postpone(period.starved);
 }
 

@@ -17,7 +17,9 @@ use super::progress::UnitProgress;
 use super::proxies::UnitProxies;
 use super::servers::{ClassifiedError, Server};
 use super::subjects::service::compose;
+use super::subjects::service::observed::Services;
 use super::subjects::service::topics::error_paths;
+use super::supervisor_state::SupervisorState;
 use super::triggers::http::Endpoints;
 use super::{ProgressSender, admission, feed, workload};
 use crate::brokers::{Broker, UnitNames};
@@ -100,6 +102,15 @@ pub struct UnitContext {
 impl UnitContext {
     pub(super) fn progress(&self) -> &UnitProgress {
         &self.board
+    }
+
+    pub(super) fn supervisor(&self) -> &SupervisorState {
+        &self.board.supervisor
+    }
+
+    pub(super) fn services(&self) -> Services<'_> {
+        let destinations = &self.names.destinations;
+        Services { unit: &self.unit, destinations, progress: &self.board, state: self.supervisor() }
     }
 
     pub(super) fn postgres(&self) -> &UnitDatabase {
@@ -279,8 +290,7 @@ impl UnitContext {
 
     /// The running processes of one worker.
     pub(super) fn running_instances(&self, worker: &str) -> Vec<Process> {
-        let running = self.running_processes().into_iter().map(|running| running.process.clone());
-        running.filter(|process| self.worker_name(process) == worker).collect()
+        self.services().running_instances(worker)
     }
 
     /// Whether any process of a worker was started.
@@ -298,14 +308,11 @@ impl UnitContext {
 
     /// The scenario's name for the worker of a process, without the number of the instance.
     pub fn worker_name<'a>(&'a self, process: &'a Process) -> &'a str {
-        if self.unit.workers.contains_key(&process.worker) {
-            return &process.worker;
-        }
-        process.worker.rsplit_once('-').map_or(&process.worker, |(name, _)| name)
+        self.services().worker_name(process)
     }
 
     pub fn worker_spec(&self, process: &Process) -> Option<&WorkerSpec> {
-        self.unit.workers.get(self.worker_name(process))
+        self.services().worker_spec(process)
     }
 
     pub fn worker_build(&self, worker: &WorkerSpec) -> &WorkerBuild {

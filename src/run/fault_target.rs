@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 
-use super::activity;
 use super::context::{LOCAL_POLL_INTERVAL, UnitContext};
 use super::subjects::service::handover;
 use super::subjects::service::pipeline::{self, subscriptions};
@@ -278,11 +277,11 @@ impl Requests for UnitContext {
     }
 
     fn starved_for(&self) -> Duration {
-        activity::starved_for(self)
+        self.supervisor().status().time.starved
     }
 
     fn is_computing(&self) -> bool {
-        activity::is_computing(self)
+        self.supervisor().status().is_computing
     }
 
     async fn publish_later_events(&self) {

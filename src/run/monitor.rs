@@ -138,7 +138,7 @@ async fn watch_progress(context: &UnitContext) {
         let downstream_acks = subscriptions::count_acknowledged(context);
         let acknowledged = (current_acks + downstream_acks).max(recorded_acks);
         progress.note_sampled(effects, acknowledged);
-        if has_services && progress.supervisor.rested_for() > SAMPLE_TRANSACTIONS_AFTER {
+        if has_services && context.supervisor().status().idle.rested > SAMPLE_TRANSACTIONS_AFTER {
             activity::sample_transactions(context).await;
         }
         let supervised = progress.supervisor.supervised.lock().await;
@@ -147,7 +147,7 @@ async fn watch_progress(context: &UnitContext) {
         }
         let has_progressed = effects != recorded_effects || acknowledged != recorded_acks;
         if has_services && context.unit.chaos().is_none() {
-            service::stall::note_sample(context, has_progressed);
+            context.services().note_sample(has_progressed);
         }
         if has_progressed {
             note_volume_progress(context, recorded_acks, acknowledged);
@@ -163,7 +163,7 @@ async fn watch_progress(context: &UnitContext) {
         if current_acks >= u64::from(progress.events_received()) * destinations {
             stalled_since = Instant::now();
         } else if has_services
-            && context.deadline.at() < stalled_since + service::stall::longest_wait_for_ack(context)
+            && context.deadline.at() < stalled_since + context.services().longest_wait_for_ack()
         {
             context.deadline.note_progress();
         }

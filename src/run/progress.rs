@@ -38,16 +38,10 @@ pub struct UnitProgress {
     state: Mutex<State>,
     pub(super) has_ended: tokio::sync::watch::Sender<bool>,
     pub(super) supervisor: super::supervisor_state::SupervisorState,
-    pub(super) activity: super::activity::UnitActivity,
     pub(super) reference_link: super::references::ReferenceLink,
     pub(super) polled_logs: crate::effects::topics::PolledLogs,
-    pub(super) serial_rows: super::subjects::service::serial::SerialRows,
-    pub(super) statement_log: super::subjects::service::statements::StatementLog,
-    pub(super) gate: Mutex<super::subjects::service::schedule::Gate>,
     pub(super) chaos: super::triggers::chaos::ChaosState,
-    pub(super) api: super::subjects::service::api::ApiState,
     pub(super) http: super::triggers::http::HttpState,
-    pub(super) store_commands: super::subjects::service::store_commands::BuiltCommands,
 }
 
 #[derive(Debug, Default)]

@@ -7,17 +7,9 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{Mutex as AsyncMutex, Notify};
 
-use super::subjects::service::consumption::Consumption;
-use super::subjects::service::launches::Launches;
-use super::subjects::service::pipeline::copies::Copies;
-use super::subjects::service::pipeline::subscriptions::Subscriptions;
-use super::subjects::service::quiescence::Completeness;
-use super::subjects::service::refused_versions::SentVersions;
-use super::subjects::service::rejection::RejectionWatch;
-use super::subjects::service::stall::BacklogWatch;
-use super::subjects::service::topics::TopicUse;
-use crate::completion::observation::{Load, Observation};
-use crate::completion::tracker::{Retries, Status, Tracker};
+use super::subjects::service;
+use crate::completion::observation::Observation;
+use crate::completion::tracker::{Status, Tracker};
 use crate::evidence::event::Process;
 use crate::wire::Resource;
 
@@ -36,15 +28,21 @@ pub(super) struct SupervisorState {
     pub supervised: AsyncMutex<BTreeSet<String>>,
     /// Held while a fault of the current phase is active.
     pub outage: AsyncMutex<()>,
-    pub consumption: Consumption,
-    pub backlog: BacklogWatch,
-    pub completeness: Completeness,
-    pub rejection: RejectionWatch,
-    pub sent_versions: SentVersions,
-    pub topics: TopicUse,
-    pub subscriptions: Subscriptions,
-    pub copies: Copies,
-    pub launches: Launches,
+    pub consumption: service::consumption::Consumption,
+    pub backlog: service::stall::BacklogWatch,
+    pub completeness: service::quiescence::Completeness,
+    pub rejection: service::rejection::RejectionWatch,
+    pub sent_versions: service::refused_versions::SentVersions,
+    pub topics: service::topics::TopicUse,
+    pub subscriptions: service::pipeline::subscriptions::Subscriptions,
+    pub copies: service::pipeline::copies::Copies,
+    pub launches: service::launches::Launches,
+    pub activity: super::activity::UnitActivity,
+    pub serial_rows: service::serial::SerialRows,
+    pub statement_log: service::statements::StatementLog,
+    pub gate: Mutex<service::schedule::Gate>,
+    pub api: service::api::ApiState,
+    pub store_commands: service::store_commands::BuiltCommands,
     /// Tells the unit's task that it may give up its job slot.
     pub long_wait: OnceLock<Arc<Notify>>,
     tracker: Mutex<Tracker>,
@@ -53,6 +51,7 @@ pub(super) struct SupervisorState {
 
 #[derive(Debug, Default)]
 struct State {
+    started: BTreeSet<Process>,
     restarting: BTreeSet<Process>,
     /// By instance, the latest process to exit, if it found no work and its code was 0.
     idle_exits: BTreeMap<String, Process>,
@@ -68,7 +67,7 @@ impl SupervisorState {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn tracker(&self) -> MutexGuard<'_, Tracker> {
+    pub(super) fn tracker(&self) -> MutexGuard<'_, Tracker> {
         self.tracker.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -91,32 +90,25 @@ impl SupervisorState {
         self.tracker().has_reached(process, event)
     }
 
-    pub(super) fn retries(&self, event: &str) -> Retries {
-        self.tracker().retries(event)
+    pub(super) fn note_started(&self, process: &Process) {
+        self.lock().started.insert(process.clone());
     }
 
-    pub(super) fn load(&self) -> Load {
-        self.tracker().load()
-    }
-
-    pub(super) fn is_busy_when_idle(&self) -> bool {
-        self.tracker().is_busy_when_idle()
+    pub(super) fn started(&self) -> impl Iterator<Item = Process> {
+        self.lock().started.clone().into_iter()
     }
 
     /// Returns how often this instance has exited since the last progress.
-    pub(super) fn note_exit(&self, process: &Process) -> usize {
-        self.lock().restarting.insert(process.clone());
+    pub(super) fn note_exit(&self, process: &Process, had_no_work: bool) -> usize {
         self.observe(Observation::Exit(process));
-        self.tracker().exits_of(process)
-    }
-
-    pub(super) fn set_idle_exit(&self, process: &Process, had_no_work: bool) {
         let mut state = self.lock();
+        state.restarting.insert(process.clone());
         if had_no_work {
             state.idle_exits.insert(process.worker.clone(), process.clone());
         } else {
             state.idle_exits.remove(&process.worker);
         }
+        self.tracker().exits_of(process)
     }
 
     /// Whether this process, or the one that it replaces, exited because it had no work.
@@ -159,16 +151,6 @@ impl SupervisorState {
 
     pub(super) fn note_progress(&self) {
         self.observe(Observation::Progress);
-    }
-
-    /// The time since the last start, subscription, first delivery, write or ACK, less starvation.
-    pub(super) fn idle_for(&self) -> Duration {
-        self.status().idle.unstarved
-    }
-
-    /// The part of `idle_for` in which no service computed.
-    pub(super) fn rested_for(&self) -> Duration {
-        self.status().idle.rested
     }
 
     /// Returns true only the first time.

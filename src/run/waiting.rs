@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use super::activity;
 use super::context::{UnitContext, abort};
 use crate::evidence::event::{Event, Process};
 use crate::names::{Cause, TopicRole};
@@ -33,7 +32,8 @@ pub(super) async fn record_wait<F: Future<Output = PollOutcome<()>>>(
     let interval =
         if is_local(condition) { LOCAL_CONDITION_INTERVAL } else { context.poll_interval() };
     let outcome = wait::until(&label, context.deadline.clone(), interval, || async {
-        let starved = activity::starved_for(context).min(HELLO_TIMEOUT * wait::MAX_DEADLINE_FACTOR);
+        let starved = context.supervisor().status().time.starved;
+        let starved = starved.min(HELLO_TIMEOUT * wait::MAX_DEADLINE_FACTOR);
         if let Some(process) = context.progress().overdue_hello(HELLO_TIMEOUT + starved) {
             let seconds = HELLO_TIMEOUT.as_secs();
             let detail = format!("{process} did not send `hello` within {seconds} s");

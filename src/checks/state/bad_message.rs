@@ -13,11 +13,12 @@ use super::races::sharing::Sharing;
 use super::risks::Risk;
 use super::{StateSpec, footprints, recorded_tables};
 use crate::checks::queries::{final_reads_done, retry_topic_backlog, source_positions};
+use crate::completion::rules::start_up::is_idle_exit;
 use crate::evidence::History;
 use crate::evidence::event::decision::{Decision, Stall};
 use crate::evidence::event::names::UsedNames;
 use crate::evidence::event::table::{Table, events_in};
-use crate::evidence::event::{Event, Exit, FaultStage, ReadKind, Record, SettleStep};
+use crate::evidence::event::{Event, FaultStage, ReadKind, Record, SettleStep};
 use crate::evidence::secrets::is_generated;
 use crate::names::TopicRole;
 use crate::names::event_id::ordinal_of;
@@ -349,7 +350,6 @@ fn standstill(history: &History) -> Option<Standstill> {
 /// or without a backlog, and recorded none up to 0.3.0.
 fn undecided_standstill(history: &History, records: &[Record]) -> Option<Standstill> {
     let mut progress_us = records.first()?.at_us;
-    // Any other process that exits with code 0 has only found no work.
     let receivers = BTreeSet::from_iter(history.events().filter_map(|event| match event {
         Event::Delivered { process, .. } => Some(process),
         _ => None,
@@ -364,8 +364,8 @@ fn undecided_standstill(history: &History, records: &[Record]) -> Option<Standst
                 progress_us = *at_us;
                 exits = 0;
             }
-            Event::ProgramExited { process, exit: Exit::Code(0), .. }
-                if !receivers.contains(process) => {}
+            Event::ProgramExited { process, exit, .. }
+                if is_idle_exit(*exit, receivers.contains(process)) => {}
             Event::ProgramExited { .. } => exits += 1,
             Event::CapReached { .. } => return Some(Standstill::RedeliveryLoop),
             _ if is_unmet_wait(event) => {

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use super::risks::Evidence;
 use super::{footprints, recorded_tables};
+use crate::completion::rules::start_up::is_idle_exit;
 use crate::evidence::History;
 use crate::evidence::event::names::UsedNames;
 use crate::evidence::event::setting::UsedSetting;
 use crate::evidence::event::table::{TableKind, events_in};
-use crate::evidence::event::{Event, Exit, Process};
+use crate::evidence::event::{Event, Process};
 use crate::names::client_setting::ClientSetting;
 use crate::names::interaction::Operation;
 
@@ -71,8 +72,8 @@ pub(crate) fn idle_exit(history: &History) -> Option<Evidence> {
             Event::Delivered { process, .. } => {
                 receivers.insert(process);
             }
-            Event::ProgramExited { process, exit: Exit::Code(0), .. }
-                if !receivers.contains(process) && has_subscribed(process) =>
+            Event::ProgramExited { process, exit, .. }
+                if is_idle_exit(*exit, receivers.contains(process)) && has_subscribed(process) =>
             {
                 return Some(Evidence::Exited { worker: process.worker.clone() });
             }

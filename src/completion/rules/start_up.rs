@@ -9,6 +9,7 @@ use crate::completion::limits::{
     UNKNOWN_TIMER,
 };
 use crate::completion::tracker::Status;
+use crate::evidence::event::Exit;
 use crate::evidence::event::decision::{GiveUp, Restart, Stall};
 
 /// For a service that has connected. In the end, computing may be how it idles.
@@ -50,6 +51,20 @@ impl SetUp {
             has_settled || self.has_expected_writes
         }
     }
+}
+
+/// Whether a process has exited because it found no work.
+pub(crate) fn is_idle_exit(exit: Exit, has_deliveries: bool) -> bool {
+    exit == Exit::Code(0) && !has_deliveries
+}
+
+/// The last attempt at a start can be the first to get as far as the proxy's certificate.
+pub(crate) fn may_retry_tls(exits: usize, has_subscribed: bool) -> bool {
+    !has_subscribed && exits <= RETRY_ATTEMPTS
+}
+
+pub(crate) fn is_last_attempt_next(exits: usize, has_subscribed: bool) -> bool {
+    matches!(after_exit(exits + 1, has_subscribed), Decision::GiveUp(_))
 }
 
 /// `exits` are those in a row without progress, including this one.

@@ -104,7 +104,7 @@ pub(super) fn of_process<'a>(context: &'a UnitContext, process: &Process) -> Box
 
 /// The subject that decides for a role. It is a service if any worker in that role is one.
 pub(super) fn of_role(context: &UnitContext, role: Role) -> Box<dyn Subject + '_> {
-    subject(context, service::workers_in_role(context, role).next().is_some())
+    subject(context, context.services().workers_in_role(role).next().is_some())
 }
 
 /// Starts all processes of a worker of the scenario.
@@ -114,7 +114,7 @@ pub async fn start_worker(context: &UnitContext, name: &str) -> Result<Vec<Proce
         service::api::sender::start_producer(context, name);
         return Ok(Vec::new());
     }
-    context.progress().supervisor.supervised.lock().await.insert(name.to_owned());
+    context.supervisor().supervised.lock().await.insert(name.to_owned());
     let mut started = Vec::new();
     for ordinal in 1..=spec.count {
         let worker = if spec.count == 1 { name.to_owned() } else { format!("{name}-{ordinal}") };
@@ -148,7 +148,7 @@ async fn spawn(
     program: ProcessSpec,
     message_limit: Option<u64>,
 ) -> Result<LiveWorker, EnvError> {
-    context.progress().supervisor.note_start_up(process);
+    context.supervisor().note_start_up(process);
     let log = context.stderr_path(process);
     let output = OutputConfig { said: context.said.clone(), claims_max: message_limit, log: &log };
     let on_spawn = |pid| {
@@ -171,5 +171,6 @@ fn register(context: &UnitContext, worker: LiveWorker) -> Arc<LiveWorker> {
     let worker = Arc::new(worker);
     let mut processes = context.live.lock().unwrap_or_else(PoisonError::into_inner);
     processes.insert(worker.process.clone(), Arc::clone(&worker));
+    context.supervisor().note_started(&worker.process);
     worker
 }

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use super::{idle_member, serial, workers_in_role};
-use crate::completion::rules::start_up::stands_by;
+use super::serial;
+use crate::completion::limits::{CRASH_LOOP_EXITS, SHORT_REACTION};
 use crate::env::EnvError;
 use crate::evidence::event::Process;
 use crate::faults::target::{Proxy, Target};
@@ -21,7 +21,7 @@ pub(super) async fn build_up(
     context: &UnitContext,
     workers: &mut Vec<String>,
 ) -> Result<(), EnvError> {
-    idle_member::wait_for_stable_group(context).await;
+    wait_for_stable_group(context).await;
     if context.progress().halt_reason().is_some() {
         workers.clear();
         return Ok(());
@@ -29,7 +29,7 @@ pub(super) async fn build_up(
     if serial::is_paced(context) {
         return Ok(());
     }
-    let consumers = running_consumers(context);
+    let consumers = context.services().running_consumers();
     for consumer in &consumers {
         block_deliveries(context, consumer).await;
     }
@@ -64,10 +64,22 @@ async fn wait_until_published(
     published.await.map_err(|timeout| EnvError::new("worker", timeout))
 }
 
-pub(super) fn running_consumers(context: &UnitContext) -> Vec<Process> {
-    let workers = workers_in_role(context, Role::Consumer);
-    let of_source = workers.filter(|worker| !context.unit.workers[*worker].is_downstream());
-    of_source.flat_map(|worker| context.running_instances(worker)).collect()
+/// Waits until every instance has its assignment, and an idle one has survived it.
+async fn wait_for_stable_group(context: &UnitContext) {
+    loop {
+        let exits = context.services().exited_members().len();
+        wait_for_all_instances(context).await;
+        if context.unit.worker_with_idle_member().is_none() || exits >= CRASH_LOOP_EXITS {
+            return;
+        }
+        let timer = context.deadline.timer(Instant::now() + SHORT_REACTION);
+        let next_exit = wait::until("an exit", timer, LOCAL_POLL_INTERVAL, || async {
+            PollOutcome::when(context.services().exited_members().len() > exits, String::new)
+        });
+        if next_exit.await.is_err() {
+            return;
+        }
+    }
 }
 
 /// Each instance must have its share of the partitions before the backlog arrives.
@@ -75,10 +87,13 @@ pub(super) async fn wait_for_all_instances(context: &UnitContext) {
     let progress = context.progress();
     let assigned =
         wait::until("every instance", context.deadline(), LOCAL_POLL_INTERVAL, || async {
-            let mut workers = workers_in_role(context, Role::Consumer);
-            let is_restarting = workers.any(|worker| progress.supervisor.is_restarting(worker));
-            let are_assigned =
-                running_consumers(context).iter().all(|process| has_its_share(context, process));
+            let mut workers = context.services().workers_in_role(Role::Consumer);
+            let is_restarting = workers.any(|worker| context.supervisor().is_restarting(worker));
+            let are_assigned = context
+                .services()
+                .running_consumers()
+                .iter()
+                .all(|process| context.services().has_its_share(process));
             let is_over = are_assigned && !is_restarting || progress.halt_reason().is_some();
             PollOutcome::when(is_over, || "an instance has no assignment yet")
         });
@@ -91,27 +106,15 @@ pub(super) async fn wait_for_all_instances(context: &UnitContext) {
 /// Returns once a process that has ended has a successor with its share of the partitions.
 pub(super) async fn wait_for_share(context: &UnitContext, ended: &Process) {
     let is_back = |process: &Process| {
-        process.worker == ended.worker && process > ended && has_its_share(context, process)
+        process.worker == ended.worker
+            && process > ended
+            && context.services().has_its_share(process)
     };
     let assigned = wait::until("a successor", context.deadline(), LOCAL_POLL_INTERVAL, || async {
-        PollOutcome::when(running_consumers(context).iter().any(is_back), String::new)
+        PollOutcome::when(context.services().running_consumers().iter().any(is_back), String::new)
     });
     // After a timeout, no later delivery confirms the fault.
     let _ = assigned.await;
-}
-
-/// Whether an instance fetches with its latest assignment, or stands by.
-fn has_its_share(context: &UnitContext, process: &Process) -> bool {
-    let supervisor = &context.progress().supervisor;
-    let is_member = supervisor.consumption.has_joined(process);
-    // A single partition is not moved in a second round, so there is nothing to wait for.
-    let is_surplus = is_member
-        && context.unit.topology.partitions == 1
-        && running_consumers(context).iter().any(|other| context.progress().is_ready(other));
-    !supervisor.consumption.awaits_assignment(process)
-        && (context.progress().is_ready(process)
-            || is_surplus
-            || stands_by(&supervisor.status(), is_member))
 }
 
 async fn block_deliveries(context: &UnitContext, consumer: &Process) {
@@ -121,7 +124,7 @@ async fn block_deliveries(context: &UnitContext, consumer: &Process) {
     // A fetch that is already waiting would return the first partition alone. It has ended when the
     // consumer sends the next one, which is blocked.
     context.cut(ServerRole::Broker, Some(consumer), NetworkFault::SilentToServer);
-    let consumption = &context.progress().supervisor.consumption;
+    let consumption = &context.supervisor().consumption;
     let earlier_fetches = consumption.fetch_count(consumer);
     let deadline = context.deadline.timer(Instant::now() + FETCH_TIMEOUT);
     let blocked = wait::until("the next fetch", deadline, LOCAL_POLL_INTERVAL, || async {

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::{consumers_of, find_starting};
 use crate::brokers::UnitNames;
 use crate::completion::rules::acks::{self, Habits};
 use crate::evidence::History;
@@ -183,7 +182,7 @@ pub(super) fn observes(kind: &str) -> bool {
 }
 
 pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
-    let consumption = &context.progress().supervisor.consumption;
+    let consumption = &context.supervisor().consumption;
     if JOIN_REQUESTS.contains(&frame.kind.as_str()) && !consumption.has_asked_to_join(process) {
         record_timeouts(context, process, frame);
     }
@@ -233,7 +232,7 @@ pub(in crate::run) fn acknowledges_individually(
     context: &UnitContext,
     consumers: &[Process],
 ) -> bool {
-    let consumption = &context.progress().supervisor.consumption;
+    let consumption = &context.supervisor().consumption;
     let mut workers = consumers.iter().map(|consumer| context.worker_name(consumer));
     workers.any(|worker| {
         consumption.has_seen(worker, Activity::Acknowledges)
@@ -248,7 +247,7 @@ pub(in crate::run) fn note_schema_change(context: &UnitContext, process: &Proces
 }
 
 fn note_activity(context: &UnitContext, process: &Process, activity: Activity) {
-    let consumption = &context.progress().supervisor.consumption;
+    let consumption = &context.supervisor().consumption;
     let worker = context.worker_name(process).to_owned();
     consumption.lock().activities_by_worker.entry(worker).or_default().insert(activity);
 }
@@ -267,7 +266,7 @@ fn note_subscription_type(context: &UnitContext, process: &Process, subscribe: &
 pub(super) fn inherit_self_managed(context: &UnitContext, references: &[History]) {
     for destination in references.iter().flat_map(History::self_managed_destinations) {
         note_self_managed(context, destination);
-        let mut consumers = consumers_of(context, destination);
+        let mut consumers = context.services().consumers_of(destination);
         let replicated = consumers.find(|name| context.unit.workers[*name].count > 1);
         if let Some(worker) = replicated.filter(|_| !has_group(references, context.unit.broker)) {
             let detail = format!(
@@ -289,8 +288,7 @@ pub(crate) fn has_group(references: &[History], broker: BrokerKind) -> bool {
 }
 
 fn note_self_managed(context: &UnitContext, destination: &str) {
-    if context.progress().supervisor.consumption.lock().self_managed.insert(destination.to_owned())
-    {
+    if context.supervisor().consumption.lock().self_managed.insert(destination.to_owned()) {
         context.recorder.record(Event::SelfManaged { destination: destination.to_owned() });
     }
 }
@@ -301,36 +299,32 @@ pub(super) fn detect_self_managed(context: &UnitContext, destination: &str) {
     let has_worked = !context.unit.takes_requests()
         && counters.received > 0
         && counters.received >= counters.confirmed;
-    let worker = consumers_of(context, destination).next();
+    let worker = context.services().consumers_of(destination).next();
     if has_worked && worker.is_some_and(|worker| seems_self_managed(context, worker)) {
         note_self_managed(context, destination);
     }
 }
 
-pub(super) fn is_first_reference(context: &UnitContext) -> bool {
-    context.unit.state_check().is_some_and(|spec| spec.references.is_empty())
-}
-
 /// How long a service may be idle without an ACK before it counts as self-managed. `None` if it
 /// must acknowledge, or an earlier run has decided that.
 pub(super) fn first_ack_timeout(context: &UnitContext, destination: &str) -> Option<Duration> {
-    habits_of(context, consumers_of(context, destination).next()?)?.first_ack_timeout()
+    habits_of(context, context.services().consumers_of(destination).next()?)?.first_ack_timeout()
 }
 
 /// Whether the first fault-free run has waited long enough for any ACK of this worker.
 pub(super) fn never_acknowledges(context: &UnitContext, worker: &str) -> bool {
-    find_starting(context).is_none() && seems_self_managed(context, worker)
+    context.services().find_starting().is_none() && seems_self_managed(context, worker)
 }
 
 fn seems_self_managed(context: &UnitContext, worker: &str) -> bool {
-    let status = context.progress().supervisor.status();
+    let status = context.supervisor().status();
     habits_of(context, worker).is_some_and(|habits| habits.is_self_managed(&status))
 }
 
 /// `None` after the first fault-free run, which decides for all others.
 fn habits_of(context: &UnitContext, worker: &str) -> Option<Habits> {
-    let supervisor = &context.progress().supervisor;
-    is_first_reference(context).then(|| Habits {
+    let supervisor = context.supervisor();
+    context.services().is_first_reference().then(|| Habits {
         broker: context.unit.broker,
         has_named_group: !supervisor.requested_groups(worker).is_empty(),
         acknowledges: supervisor.consumption.has_seen(worker, Activity::Acknowledges),
@@ -345,10 +339,10 @@ pub(super) async fn abort_if_topic_is_unread(
     destination: &str,
     group: &str,
 ) {
-    let supervisor = &context.progress().supervisor;
+    let supervisor = context.supervisor();
     let Some(inputs) = context.progress().feed.inputs.get() else { return };
-    if !is_first_reference(context)
-        || !acks::is_backlog_unread(supervisor.idle_for())
+    if !context.services().is_first_reference()
+        || !acks::is_backlog_unread(supervisor.status().idle.unstarved)
         || supervisor.consumption.is_self_managed(destination)
     {
         return;
@@ -368,12 +362,12 @@ pub(super) async fn abort_if_topic_is_unread(
 /// Whether a self-managed service runs, has been sent every event, and has been idle for
 /// `settle_time`. An event that it never fetches is left for the checks.
 pub(super) fn has_caught_up(context: &UnitContext, settle_time: Duration) -> PollOutcome<()> {
-    if let Some(worker) = find_starting(context) {
+    if let Some(worker) = context.services().find_starting() {
         return PollOutcome::NotYet(format!("{worker} has not subscribed"));
     }
     let counters = context.progress().event_counts();
     let undelivered = counters.confirmed.saturating_sub(counters.received);
-    let status = context.progress().supervisor.status();
+    let status = context.supervisor().status();
     PollOutcome::when(acks::has_caught_up(&status, settle_time, undelivered > 0), || {
         format!("the service is active, with {undelivered} events to fetch")
     })

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::pipeline::{is_fed_by_services, start};
 use super::topics::spelling::{group_setting, topic_setting};
 use super::topics::usage::Usage;
-use super::{compose, refused_versions, rejection, topics, workers_in_role};
+use super::{compose, refused_versions, rejection, topics};
 use crate::checks::queries::settle_step_result;
 use crate::completion::rules::start_up::have_names_settled;
 use crate::evidence::History;
@@ -75,18 +75,15 @@ fn awaits_match(context: &UnitContext) -> bool {
 /// After a timeout, aborts the unit if a running consumer has never asked for messages.
 pub(super) fn report_unsubscribed(context: &UnitContext, waited: Duration) {
     let progress = context.progress();
-    let started = context.started_processes();
-    let has_subscribed = |name: &str| {
-        let mut processes = started.iter().map(|worker| &worker.process);
-        processes.any(|process| process.belongs_to(name) && progress.is_ready(process))
-    };
+    let has_subscribed =
+        |name: &str| context.services().started(name).iter().any(|one| progress.is_ready(one));
     for worker in context.running_processes() {
         let name = context.worker_name(&worker.process);
-        let is_consumer = workers_in_role(context, Role::Consumer).any(|consumer| consumer == name);
+        let is_consumer = context.services().has_role(&worker.process, Role::Consumer);
         if !is_consumer || has_subscribed(name) || progress.halt_reason().is_some() {
             continue;
         }
-        let is_silent = progress.supervisor.requested_resources(name, Duration::ZERO).is_empty();
+        let is_silent = context.supervisor().requested_resources(name, Duration::ZERO).is_empty();
         let hint = if is_silent && compose::of(context).is_some() {
             "it sent no request for a topic or group; check that it connects to a broker of the \
              Compose file, or pass `{broker}` in a variable"
@@ -137,11 +134,11 @@ fn missed_end(reference: &History) -> Option<&str> {
 /// Describes the topic or group that a service uses instead of the unit's, if any does.
 fn wrong_topic_or_group(context: &UnitContext) -> Option<String> {
     // A service may set up other consumers first.
-    find_wrong_names(context, Duration::from_secs(context.unit.limits.deadline_s.into()) / 4)
+    find_wrong_names(context, context.services().time_limit() / 4)
 }
 
 fn find_wrong_names(context: &UnitContext, unchanged_for: Duration) -> Option<String> {
-    let consumers = workers_in_role(context, Role::Consumer);
+    let consumers = context.services().workers_in_role(Role::Consumer);
     let mut consumers = consumers.filter(|name| !is_fed_by_services(context, name));
     consumers.find_map(|name| describe_wrong_names(context, name, unchanged_for))
 }
@@ -153,7 +150,7 @@ fn describe_wrong_names(
 ) -> Option<String> {
     let mut topics = Vec::new();
     let mut groups = Vec::new();
-    for resource in context.progress().supervisor.requested_resources(name, unchanged_for) {
+    for resource in context.supervisor().requested_resources(name, unchanged_for) {
         match resource {
             Resource::Topic(topic) => topics.push(topic),
             Resource::Group(group) => groups.push(group),
@@ -163,8 +160,8 @@ fn describe_wrong_names(
     let destination = context.unit.workers[name].destination.as_deref()?;
     let group = context.names.destinations.get(destination)?;
     // The group of a service that commits nothing is not read, so its name does not matter.
-    let has_group = groups.contains(group)
-        || context.progress().supervisor.consumption.is_self_managed(destination);
+    let has_group =
+        groups.contains(group) || context.supervisor().consumption.is_self_managed(destination);
     // Pulsar clients add a scheme and a partition suffix; a pattern subscription names no topic.
     let source = context.names.source.rsplit("://").next()?;
     let is_source = |topic: &String| {

@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use super::backlog::running_consumers;
 use super::plain;
 use crate::completion::limits::GROUP_EVENTS;
 use crate::completion::rules::serial::is_group_done;
@@ -23,14 +22,14 @@ pub(super) async fn publish(context: &UnitContext) -> Result<(), EnvError> {
     for end in (GROUP_EVENTS..order.len()).step_by(GROUP_EVENTS) {
         highest = order[end - GROUP_EVENTS..end].iter().copied().fold(highest, u32::max);
         progress.feed.allow_group(highest, Some(order[end]));
-        progress.supervisor.note_progress();
+        context.supervisor().note_progress();
         let event = event_id(order[end - 1]);
         let is_done = || async {
-            let consumers = running_consumers(context);
+            let consumers = context.services().running_consumers();
             let has_reached =
-                consumers.iter().any(|one| progress.supervisor.has_reached(one, &event));
+                consumers.iter().any(|one| context.supervisor().has_reached(one, &event));
             let is_done = consumers.iter().any(|one| progress.has_received(one, &event))
-                && is_group_done(&progress.supervisor.status(), has_reached);
+                && is_group_done(&context.supervisor().status(), has_reached);
             PollOutcome::when(is_done || progress.halt_reason().is_some(), String::new)
         };
         let done = wait::until("a group", context.deadline.clone(), POLL_INTERVAL, is_done);

@@ -1,11 +1,8 @@
 //! Moves a service's work to another instance without waiting for its session or ACK timeout.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::consumption::{Activity, RebalanceStage};
-use super::pipeline::is_peer;
-use super::stall;
 use crate::brokers::kafka::members;
 use crate::completion::limits::{DEFAULT_SETTLE, REACTION};
 use crate::completion::rules::handover::{Arrival, Peer, Successor, Takeover, is_waiting};
@@ -27,7 +24,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub(in crate::run) async fn evict(context: &UnitContext, worker: &str) -> u32 {
     let mut members = 0;
     let owns_broker = context.unit.has_fixed_names() || super::topics::is_discovery(context);
-    for group in context.progress().supervisor.requested_groups(worker) {
+    for group in context.supervisor().requested_groups(worker) {
         if owns_broker || group.contains(&context.name_prefix()) {
             members += evict_group(context, group).await;
         }
@@ -54,7 +51,7 @@ pub(in crate::run) async fn evict_group(context: &UnitContext, group: String) ->
 
 /// Takes the partitions from a member of a Kafka group, as the end of its session does.
 pub(in crate::run) async fn revoke(context: &UnitContext, member: &Process) -> Outcome {
-    let consumption = &context.progress().supervisor.consumption;
+    let consumption = &context.supervisor().consumption;
     if !consumption.has_joined(member) {
         return Err(format!("{member} had joined no group"));
     }
@@ -70,7 +67,7 @@ pub(in crate::run) async fn revoke(context: &UnitContext, member: &Process) -> O
 
 /// Whether a restarted process is back in its Kafka group.
 pub(in crate::run) fn has_rejoined(context: &UnitContext, process: &Process) -> bool {
-    process.incarnation > 1 && context.progress().supervisor.consumption.has_joined(process)
+    process.incarnation > 1 && context.supervisor().consumption.has_joined(process)
 }
 
 /// Separates a process from the broker, until its connections are healed. Pulsar redelivers when a
@@ -94,7 +91,7 @@ pub(super) fn target_worker(fault: &FaultSpec) -> Option<&str> {
 /// that DDL would wait for the held transaction.
 pub(super) async fn start_standby(context: &UnitContext) -> Result<(), EnvError> {
     let progress = context.progress();
-    let consumption = &progress.supervisor.consumption;
+    let consumption = &context.supervisor().consumption;
     for worker in context.unit.faults.iter().filter_map(target_worker) {
         let [first] = &context.running_instances(worker)[..] else { continue };
         if !consumption.has_seen(worker, Activity::MigratesAtStart) {
@@ -130,6 +127,27 @@ async fn start_instance(context: &UnitContext, worker: &str) -> Result<Process, 
     Ok(instance(number))
 }
 
+fn retire(context: &UnitContext, owner: &Process) {
+    context.supervisor().retire(owner);
+    disconnect(context, owner);
+}
+
+/// Connects the standbys, or starts an instance if there are none.
+async fn activate(
+    context: &UnitContext,
+    worker: &str,
+    standbys: &[Process],
+) -> Result<(), EnvError> {
+    for standby in standbys {
+        context.heal(ServerRole::Broker, Some(standby));
+    }
+    if standbys.is_empty() {
+        start_instance(context, worker).await?;
+    }
+    context.supervisor().note_progress();
+    Ok(())
+}
+
 /// Gives the unacknowledged messages of `slow` to a second instance. `slow` stays disconnected.
 pub(in crate::run) async fn hand_over(
     context: &UnitContext,
@@ -137,18 +155,11 @@ pub(in crate::run) async fn hand_over(
     event: &str,
 ) -> Result<Outcome, EnvError> {
     let worker = context.worker_name(slow);
-    context.progress().supervisor.retire(slow);
-    disconnect(context, slow);
+    retire(context, slow);
     evict(context, worker).await;
     let mut standbys = context.running_instances(worker);
     standbys.retain(|process| process != slow);
-    for standby in &standbys {
-        context.heal(ServerRole::Broker, Some(standby));
-    }
-    if standbys.is_empty() {
-        start_instance(context, worker).await?;
-    }
-    context.progress().supervisor.note_progress();
+    activate(context, worker, &standbys).await?;
     Ok(wait_for_takeover(context, slow, event, &standbys).await)
 }
 
@@ -160,10 +171,9 @@ pub(in crate::run) async fn rebalance(
     busy: &Process,
 ) -> Result<Outcome, EnvError> {
     if !context.unit.broker.semantics().assigns_partitions {
-        context.progress().supervisor.retire(busy);
-        disconnect(context, busy);
+        retire(context, busy);
     }
-    let consumption = &context.progress().supervisor.consumption;
+    let consumption = &context.supervisor().consumption;
     consumption.expect_rebalance(busy);
     let second = start_instance(context, context.worker_name(busy)).await?;
     let has_joined =
@@ -178,7 +188,7 @@ pub(in crate::run) async fn rebalance(
 fn has_subscribed(context: &UnitContext, process: &Process) -> bool {
     let has_groups = context.unit.broker.semantics().assigns_partitions;
     context.progress().is_ready(process)
-        || has_groups && context.progress().supervisor.consumption.has_asked_to_join(process)
+        || has_groups && context.supervisor().consumption.has_asked_to_join(process)
 }
 
 /// Starts a second instance beside `busy`, which stays connected. Returns when the two have got as
@@ -190,16 +200,16 @@ pub(in crate::run) async fn start_peer(
     let progress = context.progress();
     let is_consumer = context.role(busy) == Some(Role::Consumer);
     if is_consumer {
-        progress.supervisor.consumption.expect_rebalance(busy);
+        context.supervisor().consumption.expect_rebalance(busy);
     }
     let peer = start_instance(context, context.worker_name(busy)).await?;
     // If an exclusive subscription or lock makes it exit, it would do so after each restart.
-    progress.supervisor.retire(&peer);
+    context.supervisor().retire(&peer);
     let outcome = wait_for_peer(context, &peer).await;
     let has_groups = context.unit.broker.semantics().assigns_partitions;
     let can_get_messages = is_consumer && (has_groups || progress.is_ready(&peer));
     if can_get_messages && progress.exit_status(&peer).is_none() {
-        progress.supervisor.reinstate(&peer);
+        context.supervisor().reinstate(&peer);
     }
     let announcement = wait_for_announcement(context, busy, DEFAULT_SETTLE).await;
     Ok(outcome.map(|arrival| format!("{arrival}{announcement}")))
@@ -207,14 +217,14 @@ pub(in crate::run) async fn start_peer(
 
 /// Whether a second instance has asked to join, and `busy` has yet to get its new assignment.
 pub(in crate::run) fn is_rebalancing(context: &UnitContext, busy: &Process) -> bool {
-    let stage = context.progress().supervisor.consumption.rebalance_stage(busy);
+    let stage = context.supervisor().consumption.rebalance_stage(busy);
     matches!(stage, Some(RebalanceStage::Begun | RebalanceStage::Announced))
         && context.progress().exit_status(busy).is_none()
 }
 
 async fn wait_for_peer(context: &UnitContext, peer: &Process) -> Outcome {
     let progress = context.progress();
-    let usual_rest = progress.supervisor.status().time.rested;
+    let usual_rest = context.supervisor().status().time.rested;
     let arrived =
         if context.role(peer) == Some(Role::Consumer) { "subscribed" } else { "connected" };
     context.deadline.note_progress();
@@ -222,9 +232,9 @@ async fn wait_for_peer(context: &UnitContext, peer: &Process) -> Outcome {
         if has_subscribed(context, peer) {
             return PollOutcome::Done(Ok(format!("{peer} {arrived}")));
         }
-        let has_asked = progress.supervisor.consumption.has_asked_to_join(peer);
+        let has_asked = context.supervisor().consumption.has_asked_to_join(peer);
         let has_queried = progress.statements().contains_key(peer);
-        let status = progress.supervisor.status();
+        let status = context.supervisor().status();
         let awaits_lock = is_waiting(&status)
             && has_queried
             && context.postgres().has_lock_wait().await.unwrap_or(false);
@@ -248,7 +258,7 @@ async fn wait_for_peer(context: &UnitContext, peer: &Process) -> Outcome {
 
 /// Waits until `busy` knows of a rebalance that has begun. Returns the end of the receipt.
 async fn wait_for_announcement(context: &UnitContext, busy: &Process, limit: Duration) -> String {
-    let stage = || context.progress().supervisor.consumption.rebalance_stage(busy);
+    let stage = || context.supervisor().consumption.rebalance_stage(busy);
     let timer = context.deadline.timer(Instant::now() + limit);
     // Some clients send heartbeats only between messages, or behind the held request.
     let _ = wait::until("a heartbeat", timer, POLL_INTERVAL, || async {
@@ -271,83 +281,44 @@ pub(in crate::run) async fn switch_instance(
     context: &UnitContext,
     worker: &str,
 ) -> Result<Outcome, EnvError> {
-    let progress = context.progress();
-    let supervisor = &progress.supervisor;
-    let instances = context.running_instances(worker);
-    let has_worked =
-        |process: &Process| progress.has_deliveries(process) && !supervisor.is_retired(process);
-    let is_owner_known = instances.iter().any(has_worked);
-    let (standbys, owners): (Vec<_>, Vec<_>) = instances.into_iter().partition(|process| {
-        let is_idle_member = supervisor.consumption.has_joined(process) && !has_worked(process);
-        supervisor.is_retired(process) || is_owner_known && is_idle_member
-    });
+    let services = context.services();
+    let (standbys, owners) = services.standbys_and_owners(worker);
     for owner in &owners {
-        supervisor.retire(owner);
-        disconnect(context, owner);
+        retire(context, owner);
     }
     evict(context, worker).await;
-    let mut earlier_fetches = BTreeMap::new();
-    for standby in &standbys {
-        supervisor.consumption.note_evicted(standby);
-        earlier_fetches.insert(standby, supervisor.consumption.fetch_count(standby));
-        supervisor.reinstate(standby);
-        context.heal(ServerRole::Broker, Some(standby));
-    }
-    if standbys.is_empty() {
-        start_instance(context, worker).await?;
-    }
-    supervisor.note_progress();
-    // Until a Kafka consumer has rejoined, it fetches as if it had never lost its partitions.
-    let needs_group = context.unit.broker.semantics().assigns_partitions;
+    let earlier_fetches = services.note_switch(&standbys);
+    activate(context, worker, &standbys).await?;
     let has_taken_over = |process: &Process| {
-        let earlier = earlier_fetches.get(process).copied().unwrap_or(0);
-        context.worker_name(process) == worker
-            && !supervisor.is_retired(process)
-            && supervisor.consumption.fetch_count(process) > earlier
-            && (!needs_group || supervisor.consumption.has_joined(process))
+        context.worker_name(process) == worker && services.has_taken_over(process, &earlier_fetches)
     };
     // An instance that never rejoins must leave time for the next events, which show its stall.
     let deadline = if standbys.is_empty() {
         context.deadline.clone()
     } else {
-        context.deadline.timer(Instant::now() + stall::longest_wait(context))
+        context.deadline.timer(Instant::now() + services.longest_wait())
     };
     let successor =
         wait_for_instance(context, "another instance to take over", deadline, has_taken_over);
     Ok(successor.await.map(|process| format!("{process} took over")))
 }
 
-/// The first running process that meets a condition, or why there is none.
+/// The name of the first running process that meets a condition, or why there is none.
 async fn wait_for_instance(
     context: &UnitContext,
     condition: &str,
     deadline: Deadline,
     is_met: impl Fn(&Process) -> bool,
-) -> Result<Process, String> {
+) -> Outcome {
     context.deadline.note_progress();
     let found = wait::until(condition, deadline, POLL_INTERVAL, || async {
-        let mut running = context.running_processes().into_iter().map(|live| live.process.clone());
-        match (running.find(&is_met), context.progress().halt_reason()) {
-            (Some(process), _) => PollOutcome::Done(Ok(process)),
+        match (context.services().running().find(&is_met), context.progress().halt_reason()) {
+            (Some(process), _) => PollOutcome::Done(Ok(process.to_string())),
             (None, Some(reason)) => PollOutcome::Done(Err(reason)),
             (None, None) => PollOutcome::NotYet(String::from("no instance did")),
         }
     });
     found.await.unwrap_or_else(|timeout| Err(timeout.to_string()))
-}
-
-fn has_other_member(context: &UnitContext, member: &Process) -> bool {
-    let consumption = &context.progress().supervisor.consumption;
-    let mut instances = context.running_instances(context.worker_name(member)).into_iter();
-    instances.any(|process| process != *member && consumption.has_joined(&process))
-}
-
-/// The peers that received an event after `slow`. Later services of a pipeline get it anyway.
-fn successors(context: &UnitContext, slow: &Process, event: &str) -> Vec<Process> {
-    let spec = context.worker_spec(slow);
-    let mut receivers = context.progress().later_receivers(event, slow);
-    receivers.retain(|other| spec.is_some_and(|spec| is_peer(context, spec, other)));
-    receivers
 }
 
 /// Waits until another instance has got as far with the event as it can. Returns what it did, or
@@ -358,12 +329,11 @@ async fn wait_for_takeover(
     event: &str,
     standbys: &[Process],
 ) -> Outcome {
-    let progress = context.progress();
     let destination = context.worker_spec(slow).and_then(|spec| spec.destination.as_ref());
     let group = destination.and_then(|name| context.names.destinations.get(name));
     let group = group.cloned().unwrap_or_default();
     let position = super::position_of_event(context, event).await;
-    let supervisor = &progress.supervisor;
+    let supervisor = context.supervisor();
     let migrates_at_start =
         supervisor.consumption.has_seen(context.worker_name(slow), Activity::MigratesAtStart);
     let usual_rest = supervisor.status().rest_while_handling;
@@ -375,18 +345,15 @@ async fn wait_for_takeover(
                 (Ok(cursor), Some(position)) => cursor.acknowledges(position),
                 _ => false,
             };
-            let receivers = successors(context, slow, event);
+            let receivers = context.services().successors(slow, event);
             let awaits_lock = context.postgres().has_lock_wait().await.unwrap_or(false);
             let successor = Successor {
-                has_joined: has_other_member(context, slow),
-                has_received: !receivers.is_empty(),
-                has_reached: receivers.iter().any(|other| supervisor.has_reached(other, event)),
                 has_acknowledged,
                 awaits_lock,
                 migrates_at_start,
-                is_standby: receivers.iter().any(|other| standbys.contains(other)),
-                is_unit_halted: progress.halt_reason().is_some(),
                 usual_rest,
+                is_standby: receivers.iter().any(|other| standbys.contains(other)),
+                ..context.services().successor(slow, event, &receivers)
             };
             match successor.takeover(&supervisor.status()) {
                 Some(takeover) => PollOutcome::Done(describe_takeover(context, takeover, event)),

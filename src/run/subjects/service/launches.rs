@@ -20,7 +20,7 @@ use crate::suite::program::ProgramSpec;
 pub(in crate::run) struct Launches(Mutex<BTreeMap<String, Arc<Launch>>>);
 
 fn all(context: &UnitContext) -> MutexGuard<'_, BTreeMap<String, Arc<Launch>>> {
-    context.progress().supervisor.launches.0.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().launches.0.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn tag_of(context: &UnitContext, process: &Process) -> String {

@@ -1,7 +1,6 @@
 //! Lets a service repeat an ACK that a fault has lost. A consumer may leave that to its next offset
 //! commit or cumulative ACK, but the event after the fault reaches only one partition of one topic.
 
-use super::backlog::running_consumers;
 use super::{consumption, position_of_event, quiescence};
 use crate::completion::decision::Decision;
 use crate::completion::rules::acks::Recovery;
@@ -48,7 +47,7 @@ fn may_have_uncovered_ack(context: &UnitContext) -> bool {
 
 async fn read_recovery(context: &UnitContext, group: &str) -> Recovery {
     let counts = context.progress().event_counts();
-    let consumers = running_consumers(context);
+    let consumers = context.services().running_consumers();
     let mut recovery = Recovery {
         acknowledges_individually: consumption::acknowledges_individually(context, &consumers),
         has_received_all: counts.received >= counts.confirmed,
@@ -72,7 +71,7 @@ async fn is_last_event_acknowledged(context: &UnitContext, group: &str) -> bool 
 /// All stop first, so that no session of an old member delays the new ones.
 async fn restart_consumers(context: &UnitContext) -> Result<(), EnvError> {
     let injection = Injection::new(RESTART_ID, context);
-    let consumers = running_consumers(context);
+    let consumers = context.services().running_consumers();
     context.record_sockets(RESTART_ID);
     for consumer in &consumers {
         terminate::signal(injection, consumer)?;

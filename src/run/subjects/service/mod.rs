@@ -1,5 +1,5 @@
 //! Unmodified services. They report nothing, so the runner infers their progress from their traffic
-//! and their effects.
+//! and their effects. `observed` and `decisions` need no server; the other modules report and act.
 
 pub(in crate::run) mod api;
 mod backlog;
@@ -7,17 +7,18 @@ pub(in crate::run) mod client_settings;
 mod command;
 pub(crate) mod compose;
 pub(crate) mod consumption;
+mod decisions;
 mod deployment;
 mod diagnosis;
 mod error_log;
 mod groups;
 pub(in crate::run) mod handover;
-pub(in crate::run) mod idle_member;
 pub(in crate::run) mod jvm_options;
 pub(in crate::run) mod launches;
 pub(in crate::run) mod logins;
 mod lost_acks;
 mod migration;
+pub(in crate::run) mod observed;
 pub(in crate::run) mod pipeline;
 mod plain;
 pub(in crate::run) mod provision;
@@ -35,6 +36,8 @@ pub(in crate::run) mod stall;
 pub(in crate::run) mod state_dir;
 pub(in crate::run) mod statements;
 pub(in crate::run) mod store_commands;
+#[cfg(test)]
+mod tests;
 pub(in crate::run) mod topics;
 
 use std::time::{Duration, Instant};
@@ -50,7 +53,7 @@ use super::{Subject, register, spawn};
 use crate::completion::observation::Observation;
 use crate::effects;
 use crate::env::EnvError;
-use crate::evidence::event::{Event, Exit, FailpointHit, Process};
+use crate::evidence::event::{Event, FailpointHit, Process};
 use crate::names::event_id::event_id;
 use crate::names::{Position, Role, TopicRole};
 use crate::proxy::TcpProxy;
@@ -58,7 +61,6 @@ use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext, count_delivery};
 use crate::run::triggers::interaction;
 use crate::run::waiting::{all_processes_have, backlog_is_empty};
 use crate::run::{activity, feed};
-use crate::spec::FaultSpec;
 use crate::suite::model::WorkerSpec;
 use crate::suite::program::DEFAULT_PUBLISH_TIMEOUT_S;
 use crate::wait::{self, PollOutcome};
@@ -101,7 +103,7 @@ impl Subject for Service<'_> {
         let needs_backlog = context.unit.programs().any(|program| program.backlog);
         let is_needed =
             (records_late || has_handover || needs_backlog) && self.work_begins(workers);
-        if !is_needed || !context.progress().supervisor.begin_audit() {
+        if !is_needed || !context.supervisor().begin_audit() {
             return Ok(());
         }
         // Loading a large seed may have taken most of the time.
@@ -176,16 +178,8 @@ impl Subject for Service<'_> {
         let Some(program) = &spec.program else {
             return Err(EnvError::new(format!("worker {worker}"), "has no `program`"));
         };
-        // A killed instance would keep its partitions until its session expires. A peer that has
-        // yet to join is waiting for that too, and loses nothing if the group is emptied.
-        let supervisor = &context.progress().supervisor;
-        let is_restart = process.incarnation > 1;
-        let is_active_peer = |other: &Process| {
-            let is_waiting = is_restart && !supervisor.consumption.has_joined(other);
-            pipeline::is_peer(context, spec, other) && !supervisor.is_retired(other) && !is_waiting
-        };
-        let running = context.running_processes();
-        let is_alone = !running.iter().any(|other| is_active_peer(&other.process));
+        // A killed instance would keep its partitions until its session expires.
+        let is_alone = context.services().starts_alone(spec, &process);
         if context.unit.state_check().is_some() && is_alone {
             handover::evict(context, worker).await;
         }
@@ -227,7 +221,7 @@ impl Subject for Service<'_> {
         let context = self.context;
         consumption::observe(context, process, frame);
         if is_fetch(&frame.kind) {
-            context.progress().supervisor.consumption.note_fetch(process);
+            context.supervisor().consumption.note_fetch(process);
             note_ready(context, process);
         }
         if !wire::is_delivery(&frame.kind) {
@@ -252,8 +246,8 @@ impl Subject for Service<'_> {
     }
 
     fn has_published(&self) -> PollOutcome<()> {
-        let mut producers = workers_in_role(self.context, Role::Producer);
-        match producers.find(|name| !has_finished(self.context, name)) {
+        let mut producers = self.context.services().workers_in_role(Role::Producer);
+        match producers.find(|name| !self.context.services().has_finished(name)) {
             Some(name) => PollOutcome::NotYet(format!("{name} has not exited")),
             None => PollOutcome::Done(()),
         }
@@ -268,7 +262,7 @@ impl Subject for Service<'_> {
         let query = stall::begin_query(context).await;
         let outcome = if context.unit.takes_requests() {
             PollOutcome::Done(())
-        } else if context.progress().supervisor.consumption.is_self_managed(destination) {
+        } else if context.supervisor().consumption.is_self_managed(destination) {
             consumption::has_caught_up(context, quiescence::learned_settle_time(context, check))
         } else {
             // The user of `try` knows the group, but not the suite's name for it.
@@ -293,17 +287,16 @@ impl Subject for Service<'_> {
     fn has_attempted_dlq_publish(&self) -> bool {
         let context = self.context;
         let progress = context.progress();
-        let mut receivers = context.started_processes();
-        receivers.retain(|worker| {
+        let mut receivers = context.supervisor().started().filter(|process| {
             let mut poison = context.unit.workload.poison.iter();
-            poison.any(|ordinal| progress.has_received(&worker.process, &event_id(*ordinal)))
+            poison.any(|ordinal| progress.has_received(process, &event_id(*ordinal)))
         });
         let timeout_s = context.unit.programs().find_map(|program| program.publish_timeout_s);
         let timeout = Duration::from_secs(timeout_s.unwrap_or(DEFAULT_PUBLISH_TIMEOUT_S).into());
-        let is_late = progress.supervisor.status().idle.has_paused_for(timeout);
-        receivers.iter().map(|worker| &worker.process).any(|process| {
-            progress.exit_status(process).is_some()
-                || is_late && has_asked_for_dlq(context, process, timeout)
+        let is_late = context.supervisor().status().idle.has_paused_for(timeout);
+        receivers.any(|process| {
+            progress.exit_status(&process).is_some()
+                || is_late && has_asked_for_dlq(context, &process, timeout)
         })
     }
 
@@ -326,7 +319,7 @@ impl<'a> Service<'a> {
         let context = self.context;
         let will_run = |name: &String| starting.contains(name) || context.was_started(name);
         let mut workers = context.unit.workers.iter();
-        workers_in_role(context, Role::Consumer).any(will_run)
+        context.services().workers_in_role(Role::Consumer).any(will_run)
             && workers.any(|(name, spec)| spec.role.has_workload() && will_run(name))
     }
 }
@@ -345,9 +338,9 @@ async fn are_further_topics_drained(context: &UnitContext) -> PollOutcome<()> {
 fn note_delivery(context: &UnitContext, process: &Process, event: &str) {
     let progress = context.progress();
     let is_repeated = progress.has_received(process, event);
-    progress.supervisor.observe(Observation::Delivery { event, is_repeated });
+    context.supervisor().observe(Observation::Delivery { event, is_repeated });
     // Retries without a pause would reach the delivery cap during the outage.
-    if is_repeated && are_requests_failing(context) {
+    if is_repeated && context.services().are_requests_failing() {
         return;
     }
     let may_reach_cap = is_repeated && progress.halt_reason().is_none();
@@ -359,7 +352,7 @@ fn note_delivery(context: &UnitContext, process: &Process, event: &str) {
 }
 
 fn have_subscribed(context: &UnitContext) -> PollOutcome<()> {
-    match find_starting(context) {
+    match context.services().find_starting() {
         Some(worker) => PollOutcome::NotYet(format!("{worker} has not subscribed")),
         None => PollOutcome::Done(()),
     }
@@ -370,22 +363,11 @@ fn has_asked_for_dlq(context: &UnitContext, process: &Process, age: Duration) ->
     // Pulsar clients may leave out the scheme.
     let dlq = context.names.dead_letter.rsplit("://").next();
     let worker = context.worker_name(process);
-    let requested = context.progress().supervisor.requested_resources(worker, age);
+    let requested = context.supervisor().requested_resources(worker, age);
     requested.iter().any(|resource| match resource {
         Resource::Topic(topic) => topic.rsplit("://").next() == dlq,
         Resource::Group(_) => false,
     })
-}
-
-fn are_requests_failing(context: &UnitContext) -> bool {
-    let mut outages = context.unit.faults.iter().filter(|fault| match fault {
-        FaultSpec::Outage(_) => true,
-        FaultSpec::Interaction(spec) => spec.action.keeps_failing(),
-        _ => false,
-    });
-    outages.any(|fault| context.progress().is_frame_held(fault.id()))
-        || context.progress().chaos.disrupts_database()
-        || context.progress().http.has_outage()
 }
 
 /// Whether a frame asks for messages, which needs a subscription or a partition.
@@ -398,65 +380,14 @@ pub(in crate::run) fn note_ready(context: &UnitContext, process: &Process) {
         context.recorder.record(Event::Subscribed { process: process.clone() });
         context.progress().note_ready(process.clone());
         jvm_options::note_started(context, process);
-        context.progress().supervisor.note_start_up(process);
+        context.supervisor().note_start_up(process);
         context.deadline.note_progress();
     }
 }
 
-/// The names of the services that have this role.
-pub(super) fn workers_in_role(context: &UnitContext, role: Role) -> impl Iterator<Item = &String> {
-    let workers = context.unit.workers.iter();
-    let services = workers.filter(move |(_, spec)| spec.role == role && spec.program.is_some());
-    services.map(|(name, _)| name)
-}
-
-/// The names of the services that consume for this destination.
-fn consumers_of<'a>(
-    context: &'a UnitContext,
-    destination: &'a str,
-) -> impl Iterator<Item = &'a String> {
-    workers_in_role(context, Role::Consumer)
-        .filter(move |name| context.unit.workers[*name].destination.as_deref() == Some(destination))
-}
-
-/// The name of a service that is being restarted, or that runs and has not subscribed yet.
-pub(in crate::run) fn find_starting(context: &UnitContext) -> Option<&String> {
-    let progress = context.progress();
-    let running = context.running_processes();
-    let services = context.unit.workers.iter().filter(|(_, spec)| spec.program.is_some());
-    services.map(|(name, _)| name).find(|name| {
-        let processes = running.iter().map(|worker| &worker.process);
-        let mut instances = processes.filter(|process| process.belongs_to(name)).peekable();
-        // One ready instance is enough, because a standby never fetches.
-        progress.supervisor.is_restarting(name)
-            || instances.peek().is_some() && !instances.any(|process| progress.is_ready(process))
-    })
-}
-
-/// Whether a service starts that may find work. One that exits whenever it has none starts again
-/// and again, and rests all the same.
-fn is_recovering(context: &UnitContext) -> bool {
-    let supervisor = &context.progress().supervisor;
-    find_starting(context).is_some_and(|name| {
-        let started = context.started_processes();
-        let mut processes = started.iter().map(|worker| &worker.process);
-        processes
-            .any(|process| process.belongs_to(name) && !supervisor.is_between_idle_runs(process))
-    })
-}
-
-/// Whether a worker has exited by itself with code 0.
-fn has_finished(context: &UnitContext, worker: &str) -> bool {
-    context.started_processes().iter().map(|started| &started.process).any(|process| {
-        process.belongs_to(worker)
-            && context.progress().exit_status(process) == Some(Exit::Code(0))
-            && context.progress().signal_sent(process).is_none()
-    })
-}
-
 /// The broker position of a delivered event. It can be delivered before the producer reports that.
 async fn position_of_event(context: &UnitContext, event: &str) -> Option<Position> {
-    if workers_in_role(context, Role::Producer).next().is_some() {
+    if context.services().workers_in_role(Role::Producer).next().is_some() {
         let log = context.broker.read_log(&context.names, TopicRole::Source).await.ok()?;
         let entry = log.into_iter().rfind(|entry| entry.event.as_deref() == Some(event))?;
         return Some(entry.position);

@@ -4,19 +4,15 @@
 use super::topics;
 use crate::process::sockets;
 use crate::run::context::UnitContext;
-use crate::run::{activity, workload};
+use crate::run::workload;
 
 pub(super) fn is_plain(context: &UnitContext) -> bool {
-    let progress = context.progress();
-    let consumption = &progress.supervisor.consumption;
-    let mut destinations = context.names.destinations.keys();
-    let has_restarted =
-        context.started_processes().iter().any(|worker| worker.process.incarnation > 1);
+    let has_restarted = context.supervisor().started().any(|process| process.incarnation > 1);
     context.unit.is_reference()
-        && progress.halt_reason().is_none()
+        && context.progress().halt_reason().is_none()
         && !has_restarted && !context.unit.is_pipeline() && context.unit.subscriptions().is_empty()
-        && !destinations.any(|destination| consumption.is_self_managed(destination))
-        && !activity::is_busy_when_idle(context)
+        && !context.services().has_self_managed()
+        && !context.supervisor().tracker().is_busy_when_idle()
         && workload::samples_and_setup(&context.unit).1.is_empty()
         && topics::error_paths::uses_only_own_names(context)
         // Only two runs, one after the other, show whether a port is fixed.

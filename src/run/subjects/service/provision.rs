@@ -5,7 +5,6 @@ pub(in crate::run) mod setup;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::consumers_of;
 use crate::brokers::derived_names::declared_group;
 use crate::brokers::input_topics::InputTopics;
 use crate::brokers::kafka::offsets;
@@ -176,9 +175,9 @@ pub(super) async fn commit_initial_offsets(context: &UnitContext) -> Result<(), 
         created.map_err(|error| EnvError::new("provision", error))?;
     }
     for (destination, group) in &context.names.destinations {
-        let is_service = consumers_of(context, destination).next().is_some();
+        let is_service = context.services().consumers_of(destination).next().is_some();
         // In production, the group of a service that never commits has no offsets either.
-        let never_commits = context.progress().supervisor.consumption.is_self_managed(destination);
+        let never_commits = context.supervisor().consumption.is_self_managed(destination);
         if !is_service || never_commits || context.names.share_groups.contains(group) {
             continue;
         }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use self::finishing::{Finishing, QuietPeriod};
 use self::state::Writes;
 pub(in crate::run) use self::state::{Completeness, has_written_all};
-use super::{is_recovering, plain};
+use super::plain;
 use crate::checks::state::{StateSpec, footprints};
 use crate::completion::limits::DEFAULT_SETTLE;
 use crate::completion::observation::Observation;
@@ -18,7 +18,6 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::run::context::UnitContext;
 use crate::run::references;
-use crate::spec::FaultSpec;
 
 /// `--settle`, or its default.
 pub(in crate::run) fn settle_time(spec: &StateSpec) -> Duration {
@@ -27,18 +26,18 @@ pub(in crate::run) fn settle_time(spec: &StateSpec) -> Duration {
 
 /// How long a service must be inactive before it counts as finished.
 pub(super) fn learned_settle_time(context: &UnitContext, spec: &StateSpec) -> Duration {
-    rest::settle_time(&context.progress().supervisor.status(), settle_time(spec))
+    rest::settle_time(&context.supervisor().status(), settle_time(spec))
 }
 
 /// The service has rested for this long in the middle of an event's work.
 pub(in crate::run) fn note_footprint_pause(context: &UnitContext, pause: Duration) {
-    context.progress().supervisor.observe(Observation::FootprintPause(pause));
+    context.supervisor().observe(Observation::FootprintPause(pause));
 }
 
 /// Each event of this serial run had the footprint of the first, which was watched for the whole
 /// settle time.
 pub(in crate::run) fn note_footprints_alike(context: &UnitContext) {
-    context.progress().supervisor.observe(Observation::FootprintsAlike);
+    context.supervisor().observe(Observation::FootprintsAlike);
 }
 
 pub(super) fn inherit_pauses(context: &UnitContext, references: &[History]) {
@@ -50,15 +49,9 @@ pub(super) fn inherit_pauses(context: &UnitContext, references: &[History]) {
 /// Whether the service has rested for so long that no more requests are expected.
 pub(super) fn is_idle(context: &UnitContext) -> bool {
     let Some(spec) = context.unit.state_check() else { return false };
-    let status = context.progress().supervisor.status();
-    rest::is_idle(&status, learned_settle_time(context, spec)) && !is_recovering(context)
-}
-
-/// The response to the last ACK can trigger a fault after the broker has shown an empty backlog.
-pub(super) fn has_active_fault(context: &UnitContext) -> bool {
-    let progress = context.progress();
-    let mut ids = context.unit.faults.iter().map(FaultSpec::id);
-    ids.any(|id| progress.is_triggered(id) && !progress.is_fault_finished(id))
+    let status = context.supervisor().status();
+    rest::is_idle(&status, learned_settle_time(context, spec))
+        && !context.services().is_recovering()
 }
 
 /// A unit with a head start has not learned the service's pauses.

@@ -64,7 +64,7 @@ pub(super) async fn republish_dead_letters(
         return Err(EnvError::new("redrive", "the broker did not acknowledge every dead letter"));
     }
     context.deadline.note_progress();
-    context.progress().supervisor.note_progress();
+    context.supervisor().note_progress();
     for (destination, group) in &context.names.destinations {
         let condition = "the redriven events to be acknowledged";
         let is_consumed = || async {

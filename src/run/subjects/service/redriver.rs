@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::consumption::Activity;
-use super::{handover, workers_in_role};
+use super::handover;
 use crate::brokers::{BrokerError, UnitNames};
 use crate::completion::limits::CRASH_LOOP_EXITS;
 use crate::evidence::event::{Exit, Process};
@@ -24,18 +24,14 @@ const FUTILE_RUNS_MAX: usize = CRASH_LOOP_EXITS;
 
 /// The groups or subscriptions that the redriver has requested.
 pub(in crate::run) fn groups(context: &UnitContext) -> Vec<String> {
-    let redrivers = workers_in_role(context, Role::Redriver);
-    redrivers.flat_map(|name| context.progress().supervisor.requested_groups(name)).collect()
+    let redrivers = context.services().workers_in_role(Role::Redriver);
+    redrivers.flat_map(|name| context.supervisor().requested_groups(name)).collect()
 }
 
 /// The redriver's processes, each instance's in the order of their start.
 fn runs(context: &UnitContext) -> Vec<Process> {
-    let started = context.started_processes().into_iter().map(|worker| worker.process.clone());
-    started.filter(|process| is_redriver(context, process)).collect()
-}
-
-fn is_redriver(context: &UnitContext, process: &Process) -> bool {
-    workers_in_role(context, Role::Redriver).any(|name| name == context.worker_name(process))
+    let started = context.supervisor().started();
+    started.filter(|process| context.services().has_role(process, Role::Redriver)).collect()
 }
 
 fn has_read_dlq(context: &UnitContext) -> bool {
@@ -51,7 +47,7 @@ pub(in crate::run) fn pause_subscribe(
 ) -> Option<FrameInjection> {
     let is_first_subscribe = frame.kind == "Subscribe"
         && context.unit.state_check().is_some()
-        && is_redriver(context, process)
+        && context.services().has_role(process, Role::Redriver)
         && !has_read_dlq(context);
     is_first_subscribe
         .then(|| FrameInjection { fault: SUBSCRIBE_PAUSE.to_owned(), does: ProxyAction::Pause })
@@ -125,11 +121,7 @@ fn finished_run(context: &UnitContext) -> Option<Process> {
     }
     let instances = runs.chunk_by(|earlier, later| earlier.worker == later.worker);
     let mut latest_runs = instances.filter_map(<[Process]>::last);
-    let finished = latest_runs.find(|process| {
-        progress.exit_status(process) == Some(Exit::Code(0))
-            && progress.signal_sent(process).is_none()
-    });
-    finished.cloned()
+    latest_runs.find(|run| context.services().own_exit(run) == Some(Exit::Code(0))).cloned()
 }
 
 /// The smallest backlog of the redriver's groups, because some may be for other topics.
@@ -158,7 +150,7 @@ fn may_get_further(context: &UnitContext, finished: &Process) -> bool {
     let progress = context.progress();
     let name = context.worker_name(finished);
     let tracks_position = !groups(context).is_empty()
-        && progress.supervisor.consumption.has_seen(name, Activity::Acknowledges);
+        && context.supervisor().consumption.has_seen(name, Activity::Acknowledges);
     let was_disturbed = context.unit.faults.iter().any(|fault| progress.is_triggered(fault.id()));
     // A redriver that acknowledges nothing by design always leaves a backlog.
     if !tracks_position && !was_disturbed && progress.has_deliveries(finished) {

@@ -43,7 +43,7 @@ struct Refusal {
 }
 
 fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
-    context.progress().supervisor.sent_versions.0.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().sent_versions.0.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Call it once for each distinct setting of a service.

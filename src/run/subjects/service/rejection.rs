@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::error_log::{LogMark, NewOutput};
 use super::topics::spelling::{find_setting, is_dlq, topic_setting};
-use super::{consumption, quiescence, stall, topics};
+use super::{quiescence, topics};
 use crate::checks::state::StateSpec;
 use crate::checks::state::error_topics::{Purpose, purpose_of};
 use crate::completion::rules::rejection::{Evidence, Problem, Stage, keeps_failing};
@@ -39,7 +39,7 @@ struct State {
 }
 
 fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
-    context.progress().supervisor.rejection.0.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().rejection.0.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Call it before the process can react, so that its error follows the mark.
@@ -77,9 +77,9 @@ pub(super) async fn check(context: &UnitContext) {
         return;
     }
     state_of(context).since_check = Some(Stopwatch::start(context));
-    let status = context.progress().supervisor.status();
+    let status = context.supervisor().status();
     let settle_time = quiescence::learned_settle_time(context, check);
-    let deadline = stall::time_limit(context);
+    let deadline = context.services().time_limit();
     let stage = Stage::of(&status, since_delivery.unstarved(context), settle_time, deadline);
     assess(context, check, stage).await;
 }
@@ -124,7 +124,7 @@ async fn gather(
 ) -> Evidence {
     let state = state_of(context).clone();
     let has_error = output.error_repeats > 0;
-    let status = context.progress().supervisor.status();
+    let status = context.supervisor().status();
     let counts = context.progress().event_counts();
     let mut evidence = Evidence {
         stage,
@@ -145,7 +145,7 @@ async fn gather(
         has_error || state.crashes > 0 || matches!(stage, Stage::Silent | Stage::Finished);
     if is_suspect
         && !state.has_effects
-        && consumption::is_first_reference(context)
+        && context.services().is_first_reference()
         && let Ok(tables) = effects::activity(&context.effect_sources()).await
     {
         add_tables(&mut evidence, check, &tables);

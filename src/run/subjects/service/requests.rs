@@ -6,7 +6,7 @@ use crate::run::context::UnitContext;
 
 pub(in crate::run) fn note_request(context: &UnitContext, process: &Process, events: &[String]) {
     if !events.is_empty() {
-        context.progress().supervisor.observe(Observation::Request { process, events });
+        context.supervisor().observe(Observation::Request { process, events });
     }
 }
 
@@ -25,12 +25,12 @@ pub(in crate::run) fn begin_call<'a>(
     if let Some(process) = process {
         note_request(context, process, events);
     }
-    context.progress().supervisor.observe(Observation::CallBegan);
+    context.supervisor().observe(Observation::CallBegan);
     Some(PendingCall(context))
 }
 
 impl Drop for PendingCall<'_> {
     fn drop(&mut self) {
-        self.0.progress().supervisor.observe(Observation::CallEnded);
+        self.0.supervisor().observe(Observation::CallEnded);
     }
 }

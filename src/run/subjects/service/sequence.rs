@@ -1,7 +1,7 @@
 //! The order in which a unit's services start, and the steps with which their work ends.
 
 use super::pipeline::{copies, start};
-use super::{Service, find_starting, quiescence, redrive};
+use super::{Service, quiescence, redrive};
 use crate::env::EnvError;
 use crate::names::Role;
 use crate::run::subjects::{Subject, start_worker};
@@ -69,7 +69,7 @@ impl Service<'_> {
         for name in workers {
             start_worker(context, name).await?;
         }
-        if let Some(worker) = find_starting(context) {
+        if let Some(worker) = context.services().find_starting() {
             let condition = PhaseEndCondition::Assigned(worker.clone());
             let poll = || async { self.is_assigned(worker) };
             let explain = |waited| self.explain_timeout(waited);

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::api::sender;
-use super::{groups, plain, quiescence, schedule, workers_in_role};
+use super::{groups, plain, quiescence, schedule};
 use crate::checks::state::ownership::Ownership;
 use crate::checks::state::{StateSpec, footprints};
 use crate::completion::limits::{BRIEF_REST, SERIAL_SILENCE};
@@ -28,7 +28,7 @@ use crate::wait::{self, PollOutcome};
 pub(in crate::run) struct SerialRows(Mutex<Ownership>);
 
 fn ownership_of(context: &UnitContext) -> MutexGuard<'_, Ownership> {
-    context.progress().serial_rows.0.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().serial_rows.0.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Whether the unit publishes one event at a time. That needs a streaming producer.
@@ -293,7 +293,7 @@ impl<'a> SerialRun<'a> {
 fn release(context: &UnitContext, ordinal: u32) {
     context.deadline.note_milestone();
     let (_, message) = workload::generate(&context.unit, ordinal);
-    context.progress().statement_log.begin(&message);
+    context.supervisor().statement_log.begin(&message);
     context.progress().feed.release(ordinal);
 }
 
@@ -302,7 +302,7 @@ fn finish_statements(context: &UnitContext, step: &Step) -> Footprint {
     let idle =
         if step.writes.is_empty() { Duration::ZERO } else { step.quiet.saturating_sub(BRIEF_REST) };
     context
-        .progress()
+        .supervisor()
         .statement_log
         .finish(context.recorder.now_us().saturating_sub(wait::micros(idle)))
 }
@@ -349,7 +349,7 @@ fn count_delivered(context: &UnitContext) -> usize {
 
 /// The response to a request is its acknowledgment.
 fn is_acknowledged(context: &UnitContext, count: usize) -> bool {
-    let readers = workers_in_role(context, Role::Consumer);
+    let readers = context.services().workers_in_role(Role::Consumer);
     let groups = readers.filter(|name| !context.unit.workers[*name].is_downstream()).count();
     context.unit.takes_requests()
         || context.progress().event_counts().acknowledged >= (count * groups) as u64

@@ -68,7 +68,7 @@ async fn build_once(
     words: &[String],
     process: &Process,
 ) -> Result<ProcessSpec, EnvError> {
-    let mut commands = context.progress().store_commands.0.lock().await;
+    let mut commands = context.supervisor().store_commands.0.lock().await;
     let key = (worker.to_owned(), words.to_vec());
     if let Some(built) = commands.get(&key) {
         return Ok(built.clone());

@@ -22,7 +22,7 @@ use crate::faults::target::Progress;
 use crate::names::{Cause, EventSet, Role};
 use crate::plan::Unit;
 use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext, WorkerBuild, abort};
-use crate::run::subjects::service::{self, consumption, quiescence};
+use crate::run::subjects::service::{consumption, quiescence};
 use crate::run::{feed, monitor, subjects};
 use crate::spec::chaos::{ChaosSpec, Step, StepKind};
 use crate::spec::duration::DurationSpec;
@@ -183,7 +183,7 @@ pub(in crate::run) async fn during(
         wait_at_most(START_TIMEOUT, || {
             progress.halt_reason().is_some()
                 || !progress.supervisor.is_restarting(&spec.worker)
-                    && service::find_starting(context).is_none()
+                    && context.services().find_starting().is_none()
                     && context.running_processes().iter().all(|worker| is_up(&worker.process))
         })
         .await;

@@ -30,7 +30,7 @@ pub(in crate::run) fn add_to_frame(
     let inferred = if side == Side::Response {
         state_of(context).inferred.remove(&key).unwrap_or_default()
     } else {
-        let ids = &context.progress().api.ids;
+        let ids = &context.supervisor().api.ids;
         let own_event =
             written_event(context, interaction, events).filter(|_| ids.note_write(bytes));
         let inferred = own_event.map_or_else(|| ids.events_in(bytes), |event| vec![event]);
@@ -53,7 +53,7 @@ fn written_event(
     if !is_write || context.unit.api_worker() != Some(worker) {
         return None;
     }
-    let event = event_id(context.progress().api.ids.in_flight()?);
+    let event = event_id(context.supervisor().api.ids.in_flight()?);
     let is_first = !context.proxies()?.requests.has_worked_on(worker, &event);
     let is_own = match named {
         [] if !is_for_requests(context, interaction) => false,
@@ -76,7 +76,7 @@ pub(in crate::run) fn event_of_message(
     context: &UnitContext,
     message: &StoredMessage,
 ) -> Option<String> {
-    let ids = &context.progress().api.ids;
+    let ids = &context.supervisor().api.ids;
     let value = message.value.as_deref().unwrap_or_default();
     let named = message.event.clone().filter(|event| ordinal_of(event).is_some());
     named
@@ -89,7 +89,7 @@ pub(in crate::run) fn add_to_rows(context: &UnitContext, tables: &mut [Table]) {
     for table in tables.iter_mut().filter(|_| context.unit.takes_requests()) {
         let name = (!table.kind.is_topic()).then_some(table.name.as_str());
         for row in table.rows.iter_mut().flatten().filter(|row| row.events.is_empty()) {
-            row.events.extend(context.progress().api.ids.event_of_row(name, &row.values));
+            row.events.extend(context.supervisor().api.ids.event_of_row(name, &row.values));
         }
     }
 }

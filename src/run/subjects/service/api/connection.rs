@@ -14,12 +14,12 @@ use crate::faults::target::Progress;
 use crate::process::sockets::{Transport, listening_addresses};
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;
-use crate::run::subjects::service::{compose, quiescence};
+use crate::run::subjects::service::compose;
 use crate::wait::{self, PollOutcome};
 
 /// How long a service may rest before it listens or responds: 30 s with the default deadline.
 pub(super) fn patience(context: &UnitContext) -> Duration {
-    Duration::from_secs(context.unit.limits.deadline_s.into()) / 6
+    context.services().time_limit() / 6
 }
 
 /// Polls until there is a value, or the unit is halted or out of time.
@@ -90,7 +90,7 @@ pub(super) async fn open_any(
     let mut instances = context.running_instances(route.worker);
     instances.retain(|process| state_of(context).serving.contains(process));
     instances.retain(|process| progress.signal_sent(process).is_none());
-    instances.sort_by_key(|process| progress.supervisor.is_retired(process));
+    instances.sort_by_key(|process| context.supervisor().is_retired(process));
     let planned = instances.len().min(context.process_count(route.worker) as usize);
     let process = instances.into_iter().nth(turn.checked_rem(planned)?)?;
     let stream = open(context, route, &process).await?;
@@ -107,7 +107,7 @@ pub(super) async fn send(
         loop {
             let since = Stopwatch::start(context);
             let is_due = || since.rested(context) > patience(context);
-            let is_disrupted = || quiescence::has_active_fault(context);
+            let is_disrupted = || context.services().has_active_fault();
             wait_for(context, || async { (is_due() || is_disrupted()).then_some(()) }).await?;
             if is_due() {
                 return Ok::<_, ApiError>(None);

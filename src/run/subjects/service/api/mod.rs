@@ -54,7 +54,7 @@ struct State {
 }
 
 fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
-    context.progress().api.state.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().api.state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// A request of the scenario, and the worker that gets it.
@@ -97,7 +97,7 @@ pub(in crate::run) fn start(context: &Arc<UnitContext>) {
 /// Makes a proxy recognise events by the ids that the unit's API generates, if it has one.
 pub(in crate::run) fn follow_ids(context: &UnitContext, connections: &UnitConnections) {
     if context.unit.takes_requests() {
-        connections.follow_generated_ids(Arc::clone(&context.progress().api.ids));
+        connections.follow_generated_ids(Arc::clone(&context.supervisor().api.ids));
     }
 }
 

@@ -12,7 +12,7 @@ use crate::completion::limits::BUSY_FACTOR;
 use crate::evidence::event::{Event, Process};
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;
-use crate::run::subjects::service::{note_ready, quiescence};
+use crate::run::subjects::service::note_ready;
 use crate::run::workload;
 use crate::wait;
 
@@ -115,7 +115,7 @@ async fn send_start_request(
         if response.as_ref().is_some_and(|one| one.is_success() || one.status == CONFLICT) {
             return Ok(());
         }
-        if quiescence::has_active_fault(context) {
+        if context.services().has_active_fault() {
             since = Stopwatch::start(context);
         }
         let is_final = response.as_ref().is_some_and(|response| !response.is_transient());
@@ -151,7 +151,7 @@ async fn send_setup_requests(context: &UnitContext) -> Result<(), ApiError> {
                     response.as_ref(),
                 ));
             };
-            context.progress().api.ids.exclude(&success.body);
+            context.supervisor().api.ids.exclude(&success.body);
             state_of(context).setup_values.add(has_key.then_some(key), &success.body);
             context.deadline.note_progress();
         }

@@ -185,7 +185,7 @@ async fn attempt(
     if let Some(proxies) = context.proxies() {
         proxies.requests.note_working(&process);
     }
-    let ids = &progress.api.ids;
+    let ids = &context.supervisor().api.ids;
     ids.exclude(&request.body);
     request.headers.values().chain([&request.target]).for_each(|text| ids.exclude(text.as_bytes()));
     // An id that the API generates belongs to a request only if that is the only one in flight.
@@ -203,7 +203,7 @@ async fn attempt(
     let status = response.map(|response| response.status);
     context.recorder.record(Event::RequestSent(SentRequest { event, process, sent_us, status }));
     if outcome.is_ok() {
-        progress.supervisor.note_progress();
+        context.supervisor().note_progress();
         context.deadline.note_progress();
     }
     outcome

@@ -102,7 +102,7 @@ async fn copy(
         }
     }
     let count = messages.len() as u64;
-    let supervisor = &context.progress().supervisor;
+    let supervisor = context.supervisor();
     supervisor.copies.lock().entry(topic.to_owned()).or_default().extend(messages);
     supervisor.note_progress();
     context.deadline.note_progress();

@@ -5,11 +5,9 @@ pub(in crate::run) mod copies;
 pub(super) mod start;
 pub(in crate::run) mod subscriptions;
 
-use super::{topics, workers_in_role};
-use crate::evidence::event::Process;
+use super::topics;
 use crate::names::Role;
 use crate::run::context::UnitContext;
-use crate::suite::model::WorkerSpec;
 
 /// Whether the topics that this worker reads are those of other services.
 pub(in crate::run) fn is_fed_by_services(context: &UnitContext, worker: &str) -> bool {
@@ -30,17 +28,10 @@ pub(in crate::run) fn has_work_begun(context: &UnitContext) -> bool {
     context.progress().events_received() > 0 || context.unit.takes_requests() && has_request()
 }
 
-/// Whether a process shares the work of this worker.
-pub(super) fn is_peer(context: &UnitContext, spec: &WorkerSpec, process: &Process) -> bool {
-    context.worker_spec(process).is_some_and(|other| {
-        other.role == spec.role && (!context.unit.is_pipeline() || other.program == spec.program)
-    })
-}
-
 /// Whether a discovery has a service that has done nothing so far.
 pub(super) fn has_unknown_service(context: &UnitContext) -> bool {
     let Some(proxies) = context.proxies() else { return false };
-    let mut relays = workers_in_role(context, Role::Relay);
+    let mut relays = context.services().workers_in_role(Role::Relay);
     context.unit.is_pipeline()
         && topics::is_discovery(context)
         && relays.any(|name| !proxies.requests.has_durable_request(name))

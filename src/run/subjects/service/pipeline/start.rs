@@ -4,7 +4,7 @@ use crate::completion::rules::start_up;
 use crate::names::Role;
 use crate::process::sockets::Transport;
 use crate::run::context::UnitContext;
-use crate::run::subjects::service::{compose, note_ready, topics, workers_in_role};
+use crate::run::subjects::service::{compose, note_ready, topics};
 use crate::wait::{self, PollOutcome};
 
 /// Removes the services from `workers`. Each comes in a later stage than its `depends_on`.
@@ -12,8 +12,8 @@ pub(in crate::run) fn take_stages(
     context: &UnitContext,
     workers: &mut Vec<String>,
 ) -> Vec<Vec<String>> {
-    let services =
-        workers_in_role(context, Role::Consumer).chain(workers_in_role(context, Role::Relay));
+    let consumers = context.services().workers_in_role(Role::Consumer);
+    let services = consumers.chain(context.services().workers_in_role(Role::Relay));
     let services = Vec::from_iter(services.filter(|name| workers.contains(name)).cloned());
     workers.retain(|name| !services.contains(name));
     let definition = |worker: &str| {
@@ -64,9 +64,9 @@ pub(in crate::run) async fn wait_for_start_up(context: &UnitContext, stage: &[St
         return;
     }
     let progress = context.progress();
-    progress.supervisor.note_progress();
+    context.supervisor().note_progress();
     let has_started = || async {
-        let is_over = start_up::has_started(&progress.supervisor.status())
+        let is_over = start_up::has_started(&context.supervisor().status())
             || progress.halt_reason().is_some();
         context.deadline.note_progress();
         PollOutcome::when(is_over, String::new)

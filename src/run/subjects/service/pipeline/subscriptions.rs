@@ -34,7 +34,7 @@ struct State {
 }
 
 fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
-    context.progress().supervisor.subscriptions.0.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().subscriptions.0.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// A subscription with a group, under its names on the broker.

@@ -174,7 +174,7 @@ async fn publish(
 
 /// How long a service with a backlog must be quiet to have finished. `None` if it must acknowledge.
 fn wait_without_acks(context: &UnitContext) -> Option<Duration> {
-    let consumption = &context.progress().supervisor.consumption;
+    let consumption = &context.supervisor().consumption;
     let times = context.names.destinations.keys().filter_map(|destination| {
         let if_self_managed = consumption.is_self_managed(destination).then_some(Duration::ZERO);
         if_self_managed.or_else(|| consumption::first_ack_timeout(context, destination))
@@ -210,7 +210,7 @@ async fn wait_until_handled(
             };
             if set_up.is_handled() {
                 // The wait must not count as idle time, after which faults are given up.
-                context.progress().supervisor.note_progress();
+                context.supervisor().note_progress();
                 return Ok(writes);
             }
         }

@@ -3,8 +3,8 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::learned_settle_time;
 use super::state::{Rows, Writes, current_writes, has_written_all, writes_of_control};
-use super::{has_active_fault, learned_settle_time};
 use crate::checks::state::StateSpec;
 use crate::checks::state::dead_letters::diverted_events;
 use crate::completion::decision::Decision;
@@ -19,7 +19,6 @@ use crate::names::Cause;
 use crate::run::activity::{self, Stopwatch};
 use crate::run::context::{UnitContext, abort};
 use crate::run::subjects::service::api::{attribution, sender};
-use crate::run::subjects::service::is_recovering;
 use crate::run::subjects::service::pipeline::{has_unknown_service, subscriptions};
 use crate::run::supervisor::note_decision;
 use crate::run::triggers::interaction;
@@ -55,7 +54,8 @@ impl QuietPeriod {
     }
 
     fn is_interrupted(&self, context: &UnitContext, writes: &Writes) -> bool {
-        *writes != self.writes || is_recovering(context) || has_active_fault(context)
+        let services = context.services();
+        *writes != self.writes || services.is_recovering() || services.has_active_fault()
     }
 
     /// Keeps the period up to date until this is cancelled.
@@ -89,7 +89,7 @@ fn has_duplicates(context: &UnitContext) -> bool {
     !context.unit.workload.again.is_empty()
         || context.unit.workload.uses(PublishAttribute::Copied)
         || context.unit.faults.iter().any(is_rewind)
-        || !context.progress().supervisor.copies.is_empty()
+        || !context.supervisor().copies.is_empty()
         || context.progress().feed.has_sent_duplicates()
 }
 
@@ -223,7 +223,7 @@ impl<'a> Finishing<'a> {
         let condition = "the service to stop writing";
         let waited = wait::until(condition, deadline, POLL_INTERVAL, || self.poll_rest()).await;
         waited.map_err(|timeout| {
-            match self.rest().at_deadline(&self.context.progress().supervisor.status()) {
+            match self.rest().at_deadline(&self.context.supervisor().status()) {
                 GiveUp::StillWriting => {
                     note_decision(self.context, &Decision::GiveUp(GiveUp::StillWriting));
                     EnvError::new("settle", timeout)
@@ -235,7 +235,7 @@ impl<'a> Finishing<'a> {
 
     async fn poll_rest(&self) -> PollOutcome<Option<Finish>> {
         let context = self.context;
-        let supervisor = &context.progress().supervisor;
+        let supervisor = context.supervisor();
         self.compare_state_if_due().await;
         let rest = self.rest();
         let status = supervisor.status();
@@ -310,8 +310,8 @@ impl<'a> Finishing<'a> {
         let every_table = StateSpec { ignore: Vec::new(), ..self.spec.clone() };
         let rows = Rows::read(context, &every_table).await?;
         // A dead letter of a later service is redriven only after this wait.
-        let may_be_redriven = !context.unit.subscriptions().is_empty()
-            && context.progress().supervisor.copies.is_empty();
+        let may_be_redriven =
+            !context.unit.subscriptions().is_empty() && context.supervisor().copies.is_empty();
         if may_be_redriven && !diverted_events(rows.tables.iter(), first).is_empty() {
             return Ok(None);
         }
@@ -334,11 +334,9 @@ impl<'a> Finishing<'a> {
 
     fn circumstances(&self) -> Circumstances {
         let context = self.context;
-        let consumption = &context.progress().supervisor.consumption;
-        let mut destinations = context.names.destinations.keys();
         Circumstances {
             has_polled: self.quiet().has_polled(context),
-            is_self_managed: destinations.any(|name| consumption.is_self_managed(name)),
+            is_self_managed: context.services().has_self_managed(),
             longest_outage: longest_outage(context),
         }
     }
@@ -351,7 +349,7 @@ impl<'a> Finishing<'a> {
         let waited = wait::until("pending work", deadline, POLL_INTERVAL, poll).await;
         // The steps after a due time need the time that was left before it.
         context.deadline.postpone(began.elapsed().saturating_sub(LONGEST_PAUSE));
-        let work = context.progress().supervisor.status().work;
+        let work = context.supervisor().status().work;
         waited.map_err(|_| self.give_up(work.map_or(GiveUp::Starved, GiveUp::Busy)))
     }
 
@@ -359,7 +357,7 @@ impl<'a> Finishing<'a> {
         let context = self.context;
         interaction::wait_for_traffic(context).await;
         let quiet = self.quiet();
-        let status = context.progress().supervisor.status();
+        let status = context.supervisor().status();
         let decision = pause.decide(&status, quiet.since.span(context));
         match current_writes(context, self.spec).await {
             Ok(writes) if writes != quiet.writes => PollOutcome::Done(PauseEnd::Write),

@@ -103,7 +103,7 @@ impl Rows {
 pub(in crate::run) struct Completeness(Mutex<Option<(Writes, bool)>>);
 
 fn completeness_of(context: &UnitContext) -> MutexGuard<'_, Option<(Writes, bool)>> {
-    context.progress().supervisor.completeness.0.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().completeness.0.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Whether the service's state lacks no work. Counts cannot show that, because a service may write

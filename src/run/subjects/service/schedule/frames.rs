@@ -27,7 +27,7 @@ pub(in crate::run) fn on_database_frame(
     meaning: &Meaning,
 ) -> Option<FrameInjection> {
     if context.unit.schedule().is_none() {
-        context.progress().statement_log.note(frame, meaning, context.recorder.now_us());
+        context.supervisor().statement_log.note(frame, meaning, context.recorder.now_us());
         return None;
     }
     let event = event_of(context, process, meaning)?;

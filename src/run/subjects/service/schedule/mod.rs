@@ -11,7 +11,7 @@ use std::time::Instant;
 
 pub(in crate::run) use self::gate::Gate;
 use super::serial::{judged_tables, new_writes, wait_for_producer};
-use super::{are_further_topics_drained, backlog, quiescence, workers_in_role};
+use super::{are_further_topics_drained, backlog, quiescence};
 use crate::checks::state::races::{Schedule, sharing};
 use crate::checks::state::{StateSpec, footprints, recorded_tables};
 use crate::completion::limits::SERIAL_SILENCE;
@@ -32,7 +32,7 @@ use crate::run::user_data;
 use crate::wait::{self, PollOutcome};
 
 fn gate_of(context: &UnitContext) -> MutexGuard<'_, Gate> {
-    context.progress().gate.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().gate.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Holds the events back, before any producer starts.
@@ -243,13 +243,13 @@ impl ScheduledRun<'_> {
 
     fn is_delivered(&self, event: u32) -> bool {
         let progress = self.context.progress();
-        let started = self.context.started_processes();
-        started.iter().any(|worker| progress.has_received(&worker.process, &event_id(event)))
+        let mut started = self.context.supervisor().started();
+        started.any(|process| progress.has_received(&process, &event_id(event)))
     }
 
     fn is_acknowledged(&self, event: u32) -> bool {
         let Some(proxies) = self.context.proxies() else { return false };
-        let mut consumers = workers_in_role(self.context, Role::Consumer);
+        let mut consumers = self.context.services().workers_in_role(Role::Consumer);
         consumers.any(|worker| proxies.requests.has_acknowledged(worker, &event_id(event)))
     }
 

@@ -42,7 +42,7 @@ struct State {
 }
 
 async fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
-    context.progress().supervisor.topics.created.0.lock().await
+    context.supervisor().topics.created.0.lock().await
 }
 
 async fn leases_of(context: &UnitContext) -> OwnedMutexGuard<Leases> {

@@ -13,7 +13,7 @@ use crate::wait::PollOutcome;
 pub(in crate::run) async fn are_drained(context: &UnitContext) -> PollOutcome<()> {
     let Some(check) = context.unit.state_check() else { return PollOutcome::Done(()) };
     // Aborted records at the end of a topic look like a backlog, so the comparison must decide.
-    if is_backlog_unread(context.progress().supervisor.idle_for()) {
+    if is_backlog_unread(context.supervisor().status().idle.unstarved) {
         return PollOutcome::Done(());
     }
     for write in writes(context) {

@@ -60,7 +60,7 @@ struct Lookup {
 }
 
 fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
-    context.progress().supervisor.topics.state.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().topics.state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn is_existing_cluster(context: &UnitContext) -> bool {
