@@ -40,7 +40,8 @@ pub(crate) enum Observation<'a> {
     ExitsExcused,
     /// In a serial run, the service rested this long in the middle of an event's work.
     FootprintPause(Duration),
-    /// Each event of this serial run had the footprint of the first.
+    /// Each event of this serial run had the footprint of the first, which was watched for the
+    /// whole settle time.
     FootprintsAlike,
 }
 

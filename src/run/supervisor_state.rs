@@ -58,6 +58,7 @@ struct State {
     /// Instances that another one has replaced.
     retired: BTreeSet<Process>,
     has_audit_begun: bool,
+    has_finished: bool,
     /// The topics and groups in each worker's requests, and when the last new one appeared.
     requested: BTreeMap<String, (BTreeSet<Resource>, Instant)>,
 }
@@ -151,6 +152,14 @@ impl SupervisorState {
 
     pub(super) fn note_progress(&self) {
         self.observe(Observation::Progress);
+    }
+
+    pub(super) fn note_finished(&self) {
+        self.lock().has_finished = true;
+    }
+
+    pub(super) fn has_finished(&self) -> bool {
+        self.lock().has_finished
     }
 
     /// Returns true only the first time.

@@ -3,10 +3,11 @@
 use std::time::{Duration, Instant};
 
 use super::context::{UnitContext, abort};
+use crate::env::EnvError;
 use crate::evidence::event::{Event, Process};
 use crate::names::{Cause, TopicRole};
 use crate::suite::model::PhaseEndCondition;
-use crate::wait::{self, PollOutcome};
+use crate::wait::{self, Deadline, PollOutcome};
 
 /// The time for a worker to send `hello`, not counting its waits for a CPU.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(30);
@@ -58,6 +59,30 @@ pub(super) async fn record_wait<F: Future<Output = PollOutcome<()>>>(
         }
     };
     context.recorder.record(Event::Waited { what: label, waited_us, met, last_seen });
+}
+
+/// Waits for a condition that needs no request, and whose timeout is no error.
+pub(super) async fn is_met_by(
+    deadline: impl Into<Deadline>,
+    interval: Duration,
+    is_met: impl Fn() -> bool,
+) -> bool {
+    let poll = || std::future::ready(PollOutcome::when(is_met(), String::new));
+    wait::until("a condition", deadline, interval, poll).await.is_ok()
+}
+
+/// Waits for work after the last phase. A halt ends the wait with an error.
+pub(super) async fn settle<F: Future<Output = PollOutcome<()>>>(
+    context: &UnitContext,
+    condition: &str,
+    poll: impl Fn() -> F,
+) -> Result<(), EnvError> {
+    let halt_reason = || context.progress().halt_reason();
+    let is_over =
+        || async { if halt_reason().is_some() { PollOutcome::Done(()) } else { poll().await } };
+    let waited = wait::until(condition, context.deadline.clone(), context.poll_interval(), is_over);
+    waited.await.map_err(|timeout| EnvError::new("settle", timeout))?;
+    halt_reason().map_or(Ok(()), |reason| Err(EnvError::new("stopped early", reason)))
 }
 
 /// Whether a group has acknowledged everything in a topic. `label` names it in the observation.

@@ -10,6 +10,7 @@ use crate::faults::target::{Proxy, Target};
 use crate::names::{BrokerKind, Cause, Role};
 use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext, abort};
 use crate::run::subjects::start_worker;
+use crate::run::waiting::is_met_by;
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::wait::{self, PollOutcome};
 
@@ -73,10 +74,8 @@ async fn wait_for_stable_group(context: &UnitContext) {
             return;
         }
         let timer = context.deadline.timer(Instant::now() + SHORT_REACTION);
-        let next_exit = wait::until("an exit", timer, LOCAL_POLL_INTERVAL, || async {
-            PollOutcome::when(context.services().exited_members().len() > exits, String::new)
-        });
-        if next_exit.await.is_err() {
+        let has_next_exit = || context.services().exited_members().len() > exits;
+        if !is_met_by(timer, LOCAL_POLL_INTERVAL, has_next_exit).await {
             return;
         }
     }
@@ -89,11 +88,8 @@ pub(super) async fn wait_for_all_instances(context: &UnitContext) {
         wait::until("every instance", context.deadline(), LOCAL_POLL_INTERVAL, || async {
             let mut workers = context.services().workers_in_role(Role::Consumer);
             let is_restarting = workers.any(|worker| context.supervisor().is_restarting(worker));
-            let are_assigned = context
-                .services()
-                .running_consumers()
-                .iter()
-                .all(|process| context.services().has_its_share(process));
+            let consumers = context.services().running_consumers();
+            let are_assigned = consumers.iter().all(|one| context.services().has_its_share(one));
             let is_over = are_assigned && !is_restarting || progress.halt_reason().is_some();
             PollOutcome::when(is_over, || "an instance has no assignment yet")
         });
@@ -105,16 +101,13 @@ pub(super) async fn wait_for_all_instances(context: &UnitContext) {
 
 /// Returns once a process that has ended has a successor with its share of the partitions.
 pub(super) async fn wait_for_share(context: &UnitContext, ended: &Process) {
+    let services = context.services();
     let is_back = |process: &Process| {
-        process.worker == ended.worker
-            && process > ended
-            && context.services().has_its_share(process)
+        process.worker == ended.worker && process > ended && services.has_its_share(process)
     };
-    let assigned = wait::until("a successor", context.deadline(), LOCAL_POLL_INTERVAL, || async {
-        PollOutcome::when(context.services().running_consumers().iter().any(is_back), String::new)
-    });
+    let has_successor = || services.running_consumers().iter().any(is_back);
     // After a timeout, no later delivery confirms the fault.
-    let _ = assigned.await;
+    is_met_by(context.deadline(), LOCAL_POLL_INTERVAL, has_successor).await;
 }
 
 async fn block_deliveries(context: &UnitContext, consumer: &Process) {
@@ -127,10 +120,8 @@ async fn block_deliveries(context: &UnitContext, consumer: &Process) {
     let consumption = &context.supervisor().consumption;
     let earlier_fetches = consumption.fetch_count(consumer);
     let deadline = context.deadline.timer(Instant::now() + FETCH_TIMEOUT);
-    let blocked = wait::until("the next fetch", deadline, LOCAL_POLL_INTERVAL, || async {
-        PollOutcome::when(consumption.fetch_count(consumer) > earlier_fetches, String::new)
-    });
+    let is_blocked = || consumption.fetch_count(consumer) > earlier_fetches;
     // With longer fetches, the backlog arrives in two parts. Waiting for them could end the
     // consumer's session, because its heartbeats are blocked too.
-    let _ = blocked.await;
+    is_met_by(deadline, LOCAL_POLL_INTERVAL, is_blocked).await;
 }

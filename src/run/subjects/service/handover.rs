@@ -12,6 +12,7 @@ use crate::faults::target::{Outcome, Progress, Proxy, Target};
 use crate::names::{BrokerKind, Role, TopicRole};
 use crate::run::context::UnitContext;
 use crate::run::subjects::start_process;
+use crate::run::waiting::is_met_by;
 use crate::spec::FaultSpec;
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::frame::FrameAction;
@@ -103,15 +104,11 @@ pub(super) async fn start_standby(context: &UnitContext) -> Result<(), EnvError>
         }
         let second = start_instance(context, worker).await?;
         context.deadline.note_progress();
+        let has_started = || progress.is_ready(&second) || consumption.has_joined(&second);
+        let has_exited = |process: &Process| progress.exit_status(process).is_some();
+        let is_over = || has_started() || has_exited(&second) || has_exited(first);
         // If it never starts, the handover reports that.
-        let _ = wait::until("a second instance", context.deadline(), POLL_INTERVAL, || async {
-            let has_started = progress.is_ready(&second) || consumption.has_joined(&second);
-            let has_exited = |process: &Process| progress.exit_status(process).is_some();
-            PollOutcome::when(has_started || has_exited(&second) || has_exited(first), || {
-                format!("{second} has not subscribed")
-            })
-        })
-        .await;
+        is_met_by(context.deadline(), POLL_INTERVAL, is_over).await;
         context.deadline.note_progress();
     }
     Ok(())
@@ -260,12 +257,9 @@ async fn wait_for_peer(context: &UnitContext, peer: &Process) -> Outcome {
 async fn wait_for_announcement(context: &UnitContext, busy: &Process, limit: Duration) -> String {
     let stage = || context.supervisor().consumption.rebalance_stage(busy);
     let timer = context.deadline.timer(Instant::now() + limit);
+    let is_unaware = || is_rebalancing(context, busy) && stage() == Some(RebalanceStage::Begun);
     // Some clients send heartbeats only between messages, or behind the held request.
-    let _ = wait::until("a heartbeat", timer, POLL_INTERVAL, || async {
-        let is_unaware = is_rebalancing(context, busy) && stage() == Some(RebalanceStage::Begun);
-        PollOutcome::when(!is_unaware, String::new)
-    })
-    .await;
+    is_met_by(timer, POLL_INTERVAL, || !is_unaware()).await;
     match stage() {
         None | Some(RebalanceStage::Expected) => String::new(),
         Some(RebalanceStage::Begun) => format!(", and no heartbeat told {busy} while it was busy"),

@@ -139,9 +139,8 @@ impl Subject for Service<'_> {
     async fn wait_until_finished(&self) -> Result<(), EnvError> {
         let context = self.context;
         let outcome = self.finish_work().await;
-        if outcome.is_ok() {
-            rejection::note_finished(context);
-            subscriptions::note_finished(context);
+        if outcome.is_ok() && context.progress().halt_reason().is_none() {
+            context.supervisor().note_finished();
         }
         if let Some(compose) = compose::of(context) {
             compose.finish(context).await;

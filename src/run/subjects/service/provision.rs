@@ -166,13 +166,10 @@ pub(super) async fn commit_initial_offsets(context: &UnitContext) -> Result<(), 
     if context.unit.broker != BrokerKind::Kafka || is_new_group(&context.unit) {
         return Ok(());
     }
-    let bootstrap = context.kafka_observer_url();
     let topics = Inputs::of(&context.unit, &context.names).topics;
     for topic in topics.iter().skip(1) {
         let names = UnitNames { source: topic.clone(), ..context.names.clone() };
-        let topology = Topology { dead_letter: None, ..context.unit.topology.clone() };
-        let created = context.broker.provision(&names, &topology).await;
-        created.map_err(|error| EnvError::new("provision", error))?;
+        create_topic(context, &names).await?;
     }
     for (destination, group) in &context.names.destinations {
         let is_service = context.services().consumers_of(destination).next().is_some();
@@ -181,14 +178,29 @@ pub(super) async fn commit_initial_offsets(context: &UnitContext) -> Result<(), 
         if !is_service || never_commits || context.names.share_groups.contains(group) {
             continue;
         }
-        let partitions = context.unit.topology.partitions;
         for topic in &topics {
-            let committed = offsets::commit_initial(&bootstrap, group, topic, partitions);
-            let problem = format!("cannot commit the initial offsets of group {group}");
-            committed.await.map_err(|error| EnvError::new(problem, error))?;
+            commit_initial(context, group, topic).await?;
         }
     }
     Ok(())
+}
+
+pub(super) async fn create_topic(context: &UnitContext, names: &UnitNames) -> Result<(), EnvError> {
+    let topology = Topology { dead_letter: None, ..context.unit.topology.clone() };
+    let created = context.broker.provision(names, &topology).await;
+    created.map_err(|error| EnvError::new("provision", error))
+}
+
+pub(super) async fn commit_initial(
+    context: &UnitContext,
+    group: &str,
+    topic: &str,
+) -> Result<(), EnvError> {
+    let bootstrap = context.kafka_observer_url();
+    let partitions = context.unit.topology.partitions;
+    let committed = offsets::commit_initial(&bootstrap, group, topic, partitions);
+    let problem = format!("cannot commit the initial offsets of group {group}");
+    committed.await.map_err(|error| EnvError::new(problem, error))
 }
 
 /// Whether the scenario tests a group or subscription that the broker has not seen before.

@@ -29,20 +29,9 @@ pub(super) fn learned_settle_time(context: &UnitContext, spec: &StateSpec) -> Du
     rest::settle_time(&context.supervisor().status(), settle_time(spec))
 }
 
-/// The service has rested for this long in the middle of an event's work.
-pub(in crate::run) fn note_footprint_pause(context: &UnitContext, pause: Duration) {
-    context.supervisor().observe(Observation::FootprintPause(pause));
-}
-
-/// Each event of this serial run had the footprint of the first, which was watched for the whole
-/// settle time.
-pub(in crate::run) fn note_footprints_alike(context: &UnitContext) {
-    context.supervisor().observe(Observation::FootprintsAlike);
-}
-
 pub(super) fn inherit_pauses(context: &UnitContext, references: &[History]) {
-    for reference in references {
-        note_footprint_pause(context, footprints::longest_pause(reference));
+    for pause in references.iter().map(footprints::longest_pause) {
+        context.supervisor().observe(Observation::FootprintPause(pause));
     }
 }
 

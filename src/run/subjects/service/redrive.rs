@@ -11,10 +11,9 @@ use crate::faults::target::Target;
 use crate::names::Role;
 use crate::names::event_id::ordinal_of;
 use crate::run::context::UnitContext;
-use crate::run::references;
 use crate::run::subjects::{self, Subject};
+use crate::run::{references, waiting};
 use crate::suite::model::{WorkerSpec, WorkloadSubset};
-use crate::wait::{self, PollOutcome};
 
 /// Returns whether there were any, once the services have acknowledged them.
 pub(super) async fn republish_dead_letters(
@@ -67,18 +66,8 @@ pub(super) async fn republish_dead_letters(
     context.supervisor().note_progress();
     for (destination, group) in &context.names.destinations {
         let condition = "the redriven events to be acknowledged";
-        let is_consumed = || async {
-            match context.progress().halt_reason() {
-                Some(_) => PollOutcome::Done(()),
-                None => service.has_consumed(destination, group).await,
-            }
-        };
-        let consumed =
-            wait::until(condition, context.deadline(), context.poll_interval(), is_consumed);
-        consumed.await.map_err(|timeout| EnvError::new("settle", timeout))?;
+        let is_consumed = || async { service.has_consumed(destination, group).await };
+        waiting::settle(context, condition, is_consumed).await?;
     }
-    context
-        .progress()
-        .halt_reason()
-        .map_or(Ok(true), |reason| Err(EnvError::new("stopped early", reason)))
+    Ok(true)
 }

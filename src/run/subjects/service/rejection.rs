@@ -35,7 +35,6 @@ struct State {
     crash_output: Option<String>,
     has_effects: bool,
     has_noted_error: bool,
-    has_finished: bool,
 }
 
 fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
@@ -62,11 +61,6 @@ pub(in crate::run) fn note_exit(context: &UnitContext, exit: Exit, output: &str)
     }
 }
 
-pub(super) fn note_finished(context: &UnitContext) {
-    let is_halted = context.progress().halt_reason().is_some();
-    state_of(context).has_finished = !is_halted;
-}
-
 /// Call it regularly while the service runs.
 pub(super) async fn check(context: &UnitContext) {
     let state = state_of(context).clone();
@@ -87,7 +81,7 @@ pub(super) async fn check(context: &UnitContext) {
 /// Call it once the service has stopped, while its effect sources still exist.
 pub(super) async fn conclude(context: &UnitContext) {
     let Some(check) = context.unit.state_check() else { return };
-    let stage = if state_of(context).has_finished { Stage::Finished } else { Stage::Overdue };
+    let stage = if context.supervisor().has_finished() { Stage::Finished } else { Stage::Overdue };
     assess(context, check, stage).await;
 }
 

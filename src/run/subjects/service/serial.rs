@@ -9,6 +9,7 @@ use super::{groups, plain, quiescence, schedule};
 use crate::checks::state::ownership::Ownership;
 use crate::checks::state::{StateSpec, footprints};
 use crate::completion::limits::{BRIEF_REST, SERIAL_SILENCE};
+use crate::completion::observation::Observation;
 use crate::completion::rules::serial::{Next, Pacer, Step, Writes};
 use crate::effects;
 use crate::env::EnvError;
@@ -90,7 +91,7 @@ async fn publish_singly(context: &UnitContext) -> Result<(), EnvError> {
         }
     }
     if run.pacer.are_alike() {
-        quiescence::note_footprints_alike(context);
+        context.supervisor().observe(Observation::FootprintsAlike);
     }
     Ok(())
 }
@@ -203,7 +204,7 @@ impl<'a> SerialRun<'a> {
         let statements = finish_statements(context, &step);
         self.tables = tables;
         self.pacer.learn(&step.writes, longest_pause);
-        quiescence::note_footprint_pause(context, longest_pause);
+        context.supervisor().observe(Observation::FootprintPause(longest_pause));
         let event = event_id(ordinal);
         let needs_rows = self.reads_rows || step.writes.is_empty();
         let snapshot = if needs_rows { self.snapshot().await? } else { Vec::new() };
@@ -249,7 +250,7 @@ impl<'a> SerialRun<'a> {
         let deliveries = written.into_iter().filter_map(|event| self.unwritten.remove(event));
         let delay = deliveries.chain(unnamed).map(|since| since.unstarved(self.context)).max();
         // This cannot wait for the footprint: after the last event, the run may end before that.
-        quiescence::note_footprint_pause(self.context, delay.unwrap_or_default());
+        self.context.supervisor().observe(Observation::FootprintPause(delay.unwrap_or_default()));
         Ok(delay)
     }
 

@@ -2,7 +2,7 @@
 //! time. It sends none while a fault would make it fail, so that few have an unknown outcome.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -20,6 +20,7 @@ use crate::names::interaction::Dependency;
 use crate::plan::{Unit, UnitKind};
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::requests;
+use crate::run::waiting::is_met_by;
 use crate::run::workload::{self, Publish};
 use crate::spec::FaultSpec;
 use crate::spec::cut::ServerRole;
@@ -29,8 +30,6 @@ use crate::wait::{self, PollOutcome};
 
 /// Each connection of a pool can fail once after an outage.
 const MAX_ATTEMPTS: u32 = 12;
-/// A request can wait for the very statement that a fault holds.
-const LATER_REQUESTS_TIMEOUT: Duration = SHORT_REACTION;
 
 pub(in crate::run) fn start_producer(context: &UnitContext, name: &str) {
     state_of(context).sending.push(name.to_owned());
@@ -56,14 +55,9 @@ pub(in crate::run) fn failed_requests(context: &UnitContext) -> BTreeSet<u32> {
 
 /// Gives the requests that a fault has released some time to arrive during that fault.
 pub(in crate::run) async fn wait_until_sent(context: &UnitContext, count: u32) {
-    let end = Instant::now() + LATER_REQUESTS_TIMEOUT;
-    let _ = wait::until("later requests", end, POLL_INTERVAL, || async {
-        PollOutcome::when(
-            sent_count(context) >= count as usize || is_disrupted(context),
-            String::new,
-        )
-    })
-    .await;
+    let is_over = || sent_count(context) >= count as usize || is_disrupted(context);
+    // A request can wait for the very statement that a fault holds.
+    is_met_by(Instant::now() + SHORT_REACTION, POLL_INTERVAL, is_over).await;
 }
 
 /// Whether an active fault affects the API, or a server that it shares with other services.

@@ -5,7 +5,7 @@ use crate::names::Role;
 use crate::process::sockets::Transport;
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::{compose, note_ready, topics};
-use crate::wait::{self, PollOutcome};
+use crate::run::waiting::is_met_by;
 
 /// Removes the services from `workers`. Each comes in a later stage than its `depends_on`.
 pub(in crate::run) fn take_stages(
@@ -65,15 +65,12 @@ pub(in crate::run) async fn wait_for_start_up(context: &UnitContext, stage: &[St
     }
     let progress = context.progress();
     context.supervisor().note_progress();
-    let has_started = || async {
-        let is_over = start_up::has_started(&context.supervisor().status())
-            || progress.halt_reason().is_some();
+    let is_over = || {
         context.deadline.note_progress();
-        PollOutcome::when(is_over, String::new)
+        start_up::has_started(&context.supervisor().status()) || progress.halt_reason().is_some()
     };
     // At the deadline, the wait for the end of the phase reports it.
-    let _ = wait::until("start-up", context.deadline.clone(), context.poll_interval(), has_started)
-        .await;
+    is_met_by(context.deadline.clone(), context.poll_interval(), is_over).await;
 }
 
 fn is_server(context: &UnitContext, worker: &str) -> bool {

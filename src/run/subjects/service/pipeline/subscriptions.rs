@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use crate::brokers::kafka::offsets;
 use crate::brokers::{BrokerError, UnitNames};
 use crate::effects::topics::resolve;
 use crate::env::EnvError;
@@ -14,10 +13,10 @@ use crate::evidence::event::{Event, LogEntry, Process};
 use crate::names::event_id::ordinal_of;
 use crate::names::{BrokerKind, Position, TopicRole};
 use crate::run::context::UnitContext;
-use crate::run::subjects::service::{consumption, handover, stall, topics};
+use crate::run::subjects::service::{consumption, handover, provision, stall, topics};
 use crate::run::triggers::interaction;
-use crate::suite::model::Topology;
-use crate::wait::{self, PollOutcome};
+use crate::run::waiting;
+use crate::wait::PollOutcome;
 
 #[derive(Debug, Default)]
 pub(in crate::run) struct Subscriptions(Mutex<State>);
@@ -30,7 +29,6 @@ struct State {
     acknowledged: u64,
     /// The workers that keep their position elsewhere.
     self_managed: BTreeSet<String>,
-    has_finished: bool,
 }
 
 fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
@@ -110,22 +108,16 @@ pub(in crate::run) async fn prepare(
             state_of(context).self_managed.insert(consumed.worker.clone());
         }
     }
-    let topology = Topology { dead_letter: None, ..context.unit.topology.clone() };
     for reader in declared_readers(context) {
         let Reader { names, group, .. } = &reader;
-        let created = context.broker.provision(names, &topology).await;
-        created.map_err(|error| EnvError::new("provision", error))?;
+        provision::create_topic(context, names).await?;
         match context.unit.broker {
             BrokerKind::Kafka if !reader.is_self_managed(context) => {
                 // A unit that did not know the group yet may have left a member in it.
                 if context.unit.has_fixed_names() {
                     handover::evict_group(context, group.clone()).await;
                 }
-                let bootstrap = context.kafka_observer_url();
-                let committed =
-                    offsets::commit_initial(&bootstrap, group, &names.source, topology.partitions);
-                let problem = format!("cannot commit the initial offsets of group {group}");
-                committed.await.map_err(|error| EnvError::new(problem, error))?;
+                provision::commit_initial(context, group, &names.source).await?;
             }
             BrokerKind::Kafka | BrokerKind::Pulsar => {}
         }
@@ -168,17 +160,9 @@ pub(in crate::run) async fn wait_until_drained(context: &UnitContext) -> Result<
     if matches!(are_drained(context).await, PollOutcome::Done(())) {
         return Ok(false);
     }
-    let poll = || async {
-        match context.progress().halt_reason() {
-            Some(_) => PollOutcome::Done(()),
-            None => are_drained(context).await,
-        }
-    };
     let condition = "the topics between the services to drain";
-    let drained = wait::until(condition, context.deadline.clone(), context.poll_interval(), poll);
-    drained.await.map_err(|timeout| EnvError::new("settle", timeout))?;
-    let halt_reason = context.progress().halt_reason();
-    halt_reason.map_or(Ok(true), |reason| Err(EnvError::new("stopped early", reason)))
+    waiting::settle(context, condition, || are_drained(context)).await?;
+    Ok(true)
 }
 
 /// The event's message among the subscriptions of a process, and whether it is acknowledged. Of
@@ -199,16 +183,11 @@ pub(in crate::run) async fn find_message(
     Ok(message.map(|(entry, is_acknowledged)| (entry.position, is_acknowledged)))
 }
 
-/// The services have finished. Later messages, such as a shutdown notice, are no backlog.
-pub(in crate::run) fn note_finished(context: &UnitContext) {
-    state_of(context).has_finished = context.progress().halt_reason().is_none();
-}
-
 pub(in crate::run) async fn record(context: &UnitContext) -> Result<(), EnvError> {
     for reader in readers_in_use(context) {
         let is_self_managed = reader.is_self_managed(context);
         let messages = reader.messages(context).await.map_err(read_error)?;
-        let may_have_backlog = !state_of(context).has_finished && !is_self_managed;
+        let may_have_backlog = !context.supervisor().has_finished() && !is_self_managed;
         let left =
             messages.iter().filter(|(_, is_acknowledged)| may_have_backlog && !is_acknowledged);
         context.recorder.record(Event::Consumed(Consumed {

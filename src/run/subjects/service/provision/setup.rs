@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::is_new_group;
+use crate::brokers::BrokerError;
 use crate::checks::state::StateSpec;
 use crate::completion::rules::start_up::SetUp;
 use crate::effects;
@@ -27,6 +28,17 @@ use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
 use crate::workers::protocol::{FromWorker, TargetConfig, ToWorker, WorkItem};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The last observation of a service that has not handled its set-up.
+#[derive(Debug, thiserror::Error)]
+enum Unhandled {
+    #[error(transparent)]
+    Broker(#[from] BrokerError),
+    #[error(transparent)]
+    Effects(#[from] EnvError),
+    #[error("the backlog is {backlog} after {writes} writes")]
+    Backlog { backlog: u64, writes: u64 },
+}
 
 /// Runs once the consumers have started. `has_backlog` is whether events were published before.
 pub(in crate::run) async fn run(context: &UnitContext, has_backlog: bool) -> Result<(), EnvError> {
@@ -189,14 +201,15 @@ async fn wait_until_handled(
     check: &StateSpec,
     expected_writes: Option<u64>,
     quiet_time_with_backlog: fn(&UnitContext) -> Option<Duration>,
-) -> Result<u64, String> {
+) -> Result<u64, Unhandled> {
     let settle_time = quiescence::learned_settle_time(context, check);
     let mut last_seen = None;
     let mut quiet_since = Stopwatch::start(context);
     loop {
         let observed = observe(context, check).await;
-        if last_seen.as_ref() != Some(&observed) {
-            last_seen = Some(observed.clone());
+        let seen = Some(observed.as_ref().copied().map_err(ToString::to_string));
+        if seen != last_seen {
+            last_seen = seen;
             quiet_since = Stopwatch::start(context);
             context.deadline.note_progress();
         }
@@ -216,21 +229,19 @@ async fn wait_until_handled(
         }
         if context.progress().halt_reason().is_some() || Instant::now() > context.deadline.at() {
             let (backlog, writes) = observed?;
-            return Err(format!("the backlog is {backlog} after {writes} writes"));
+            return Err(Unhandled::Backlog { backlog, writes });
         }
         wait::sleep_until(Instant::now() + POLL_INTERVAL).await;
     }
 }
 
 /// The backlog of all input topics, and the writes to the judged tables.
-async fn observe(context: &UnitContext, check: &StateSpec) -> Result<(u64, u64), String> {
+async fn observe(context: &UnitContext, check: &StateSpec) -> Result<(u64, u64), Unhandled> {
     let mut backlog = 0;
     for group in context.names.destinations.values() {
-        let count = context.broker.backlog(&context.names, TopicRole::Source, group).await;
-        backlog += count.map_err(|error| error.to_string())?;
+        backlog += context.broker.backlog(&context.names, TopicRole::Source, group).await?;
     }
-    let tables = effects::activity(&context.effect_sources()).await;
-    let tables = tables.map_err(|error| error.to_string())?;
+    let tables = effects::activity(&context.effect_sources()).await?;
     let judged = tables.iter().filter(|table| check.judges(table));
     Ok((backlog, judged.map(|table| table.writes).sum()))
 }

@@ -15,6 +15,7 @@ use super::{are_further_topics_drained, backlog, quiescence};
 use crate::checks::state::races::{Schedule, sharing};
 use crate::checks::state::{StateSpec, footprints, recorded_tables};
 use crate::completion::limits::SERIAL_SILENCE;
+use crate::completion::observation::Observation;
 use crate::completion::rules::schedule::{Expectations, Progress, Rival};
 use crate::completion::rules::serial::Writes;
 use crate::effects;
@@ -65,7 +66,7 @@ async fn run(context: &UnitContext) -> Result<(), EnvError> {
         context.recorder.record(Event::Checkpoint(Box::new(checkpoint)));
     }
     if schedule.steps.concat().len() == context.unit.workload.events as usize {
-        quiescence::note_footprints_alike(context);
+        context.supervisor().observe(Observation::FootprintsAlike);
     }
     Ok(())
 }

@@ -3,7 +3,6 @@
 
 use super::spelling::{find_setting, is_dlq, topic_setting};
 use super::{address_of, find_backlog, manages_topics, reads, state_of, writes};
-use crate::brokers::kafka::offsets;
 use crate::checks::state::error_topics::{Purpose, purpose_of};
 use crate::effects::topics::{ObservedDlq, resolve};
 use crate::env::EnvError;
@@ -11,8 +10,7 @@ use crate::evidence::History;
 use crate::evidence::event::names::UsedNames;
 use crate::names::BrokerKind;
 use crate::run::context::UnitContext;
-use crate::run::subjects::service::provision::is_new_group;
-use crate::suite::model::Topology;
+use crate::run::subjects::service::provision::{commit_initial, create_topic, is_new_group};
 use crate::wait::PollOutcome;
 
 /// Whether the scenario already drains or compares the topic.
@@ -103,14 +101,9 @@ pub(super) async fn commit_initial_offsets(
         BrokerKind::Kafka if !is_new_group(unit) => {}
         BrokerKind::Kafka | BrokerKind::Pulsar => return Ok(()),
     }
-    let topology = Topology { dead_letter: None, ..unit.topology.clone() };
     for (topic, group) in retry_subscriptions(context, references) {
-        let created = context.broker.provision(&address_of(context, &topic), &topology).await;
-        created.map_err(|error| EnvError::new("provision", error))?;
-        let bootstrap = context.kafka_observer_url();
-        let committed = offsets::commit_initial(&bootstrap, &group, &topic, topology.partitions);
-        let problem = format!("cannot commit the initial offsets of group {group}");
-        committed.await.map_err(|error| EnvError::new(problem, error))?;
+        create_topic(context, &address_of(context, &topic)).await?;
+        commit_initial(context, &group, &topic).await?;
     }
     Ok(())
 }
