@@ -2,8 +2,9 @@
 //! `docs/reference/limits.md`: `UPDATE_GOLDEN=1 cargo test --lib completion::limits` rewrites it.
 //!
 //! The judge applies `REACTION`, `UNKNOWN_TIMER`, `NACK_DELAY`, `TIME_SLACK`, `SLOWNESS_FACTOR`,
-//! `DEADLINE_SHARE`, `CRASH_LOOP_EXITS`, `REDELIVERY_LOOP`, `POISON_LOOP`, `SERIAL_EVENTS` and
-//! `WITNESS_EVENTS` to saved histories too, so another value needs a new `verdict::REVISION`.
+//! `DEADLINE_SHARE`, `CRASH_LOOP_EXITS`, `REDELIVERY_LOOP`, `POISON_LOOP`, `STOP_PAUSE`,
+//! `STOP_EXITS`, `SERIAL_EVENTS` and `WITNESS_EVENTS` to saved histories too, so another value
+//! needs a new `verdict::REVISION`.
 
 use std::time::Duration;
 
@@ -56,6 +57,26 @@ limits! {
     DUE_TIME_LIMIT: Duration = Duration::from_secs(360);
     /// A Redis counter that lives longer is a statistic, and not a rate limit.
     RATE_WINDOW: Duration = Duration::from_secs(3600);
+    /// The delay before a restart grows by this much with each exit.
+    RESTART_BACKOFF: Duration = Duration::from_millis(300);
+    /// The events of one rolling restart then last about as long as a shutdown and a rebalance.
+    ROLLING_EVENT_INTERVAL: Duration = Duration::from_millis(400);
+    /// The delay before a failed request to a service is repeated.
+    API_RETRY_DELAY: Duration = Duration::from_millis(500);
+    /// A CPU sample that is this late shows that the runner was suspended, and with it the proxy.
+    SUSPENSION: Duration = Duration::from_secs(1);
+    /// Longer than the 500 ms for which a Kafka broker usually keeps a fetch waiting.
+    FETCH_TIMEOUT: Duration = Duration::from_secs(2);
+    /// An eviction during a restore outlasts two of the usual poll timeouts of 1 s.
+    EVICTION_HOLD: Duration = Duration::from_secs(3);
+    /// Without a recorded stall, a service with a more recent ACK was only slow at a bad message.
+    STOP_PAUSE: Duration = Duration::from_secs(5);
+    /// The wait for the ACK of a later event outlasts the usual auto-commit interval.
+    NEXT_ACK: Duration = Duration::from_secs(7);
+    /// The time for a command that reads or resets a store, and for a Compose server to listen.
+    STORE_TIMEOUT: Duration = Duration::from_secs(30);
+    /// The time for a known store to listen. MySQL first creates its data directory.
+    KNOWN_STORE_START: Duration = Duration::from_secs(120);
     /// The settle time is at least this percentage of the longest pause in a serial run, because a
     /// timer can fire late.
     PAUSE_PERCENT: u32 = 150;
@@ -67,8 +88,15 @@ limits! {
     BUSY_FACTOR: u32 = 5;
     /// A stall lasts at least `--timeout` divided by this, so that you can allow longer pauses.
     DEADLINE_SHARE: u32 = 3;
+    /// A service may rest for `--timeout` divided by this before it listens or responds.
+    API_SHARE: u32 = 6;
+    /// A service may set up other consumers first, for `--timeout` divided by this.
+    WRONG_NAME_SHARE: u32 = 4;
     /// Exits in a row without progress that make a crash loop. A fault can explain the first.
     CRASH_LOOP_EXITS: usize = 3;
+    /// The same at a bad message, without a recorded stall. One exit is a way to skip a message, if
+    /// the client commits when it closes.
+    STOP_EXITS: usize = 2;
     /// How often a service may fail to start, log one error, or crash on an event before it sets
     /// that event aside.
     RETRY_ATTEMPTS: usize = 5;

@@ -10,7 +10,7 @@ use super::start_slots::{StartSlot, StartSlots};
 use super::subjects::service::compose::stores;
 use super::supervisor_state;
 use crate::completion::clock::{Span, Time};
-use crate::completion::limits::COMPUTING_PERCENT;
+use crate::completion::limits::{BACKGROUND_WORK, COMPUTING_PERCENT, SUSPENSION};
 use crate::completion::observation::{Load, Observation};
 use crate::env::health::cpu_count;
 use crate::evidence::History;
@@ -22,11 +22,8 @@ const MIN_INTERVAL: Duration = Duration::from_millis(250);
 const MAX_INTERVAL: Duration = Duration::from_secs(1);
 /// A sample reads one file for each thread, so many threads are sampled less often.
 const INTERVAL_PER_THREAD_MS: u64 = 8;
-/// A sample that is this late shows that the runner was suspended, and with it the proxy.
-const SUSPENSION: Duration = Duration::from_secs(1);
 /// Less starvation is carried over to the next record.
 const MIN_RECORDED: Duration = Duration::from_millis(50);
-const MAX_START_SLOT_TIME: Duration = Duration::from_secs(20);
 
 static START_SLOTS: LazyLock<StartSlots> = LazyLock::new(|| StartSlots::for_cores(cpu_count()));
 
@@ -155,7 +152,7 @@ fn update_start_slot(context: &UnitContext, samples: &Samples, elapsed: Duration
     let mut slot = start_slot_of(context);
     if is_service_starting {
         slot.get_or_insert_with(|| START_SLOTS.take());
-    } else if !is_worker_starting || elapsed > MAX_START_SLOT_TIME {
+    } else if !is_worker_starting || elapsed > BACKGROUND_WORK {
         *slot = None;
     }
 }

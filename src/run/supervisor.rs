@@ -2,21 +2,19 @@
 //! under a chaos schedule also protocol workers.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::context::{UnitContext, abort};
 use super::subjects::service::{jvm_options, launches};
 use super::{log_lines, subjects};
 use crate::completion::decision::Decision;
+use crate::completion::limits::RESTART_BACKOFF;
 use crate::completion::rules::start_up;
 use crate::evidence::event::{Event, Exit, Process};
 use crate::names::{Cause, Role};
 use crate::suite::model::PhaseEndCondition;
 use crate::wait;
 use crate::workers::live::LiveWorker;
-
-/// The delay before a restart grows by this much with each exit.
-const BACKOFF: Duration = Duration::from_millis(300);
 
 /// Records that a process has exited by itself, and restarts it unless it has done so too often.
 pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) {
@@ -62,7 +60,7 @@ pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) 
 fn restart(context: &Arc<UnitContext>, process: Process, exits: usize) {
     let name = context.worker_name(&process).to_owned();
     context.spawn(|context| async move {
-        wait::sleep_until(Instant::now() + BACKOFF * exits as u32).await;
+        wait::sleep_until(Instant::now() + RESTART_BACKOFF * exits as u32).await;
         let supervised = context.supervisor().supervised.lock().await;
         let next = Process { incarnation: process.incarnation + 1, ..process.clone() };
         if supervised.contains(&name) && context.started_process(&next).is_none() {

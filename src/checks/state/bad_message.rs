@@ -13,6 +13,7 @@ use super::races::sharing::Sharing;
 use super::risks::Risk;
 use super::{StateSpec, footprints, recorded_tables};
 use crate::checks::queries::{final_reads_done, retry_topic_backlog, source_positions};
+use crate::completion::limits::{STOP_EXITS, STOP_PAUSE};
 use crate::completion::rules::start_up::is_idle_exit;
 use crate::evidence::History;
 use crate::evidence::event::decision::{Decision, Stall};
@@ -28,10 +29,6 @@ use crate::names::event_id::ordinal_of;
 const BOOKKEEPING_WORDS: &str = "offset error fail invalid skip reject malformed tombstone";
 /// The same for copies and gaps in the log.
 const OFFSET_WORDS: &str = "offset position entryid";
-/// One exit is a way to skip a message, if the client commits when it closes.
-const MIN_EXITS: usize = 2;
-/// A service that acknowledged a message more recently than this was only slow.
-const MIN_PAUSE_US: u64 = 5_000_000;
 
 /// How a service showed that it would not finish its work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -369,12 +366,12 @@ fn undecided_standstill(history: &History, records: &[Record]) -> Option<Standst
             Event::ProgramExited { .. } => exits += 1,
             Event::CapReached { .. } => return Some(Standstill::RedeliveryLoop),
             _ if is_unmet_wait(event) => {
-                is_stalled = at_us.saturating_sub(progress_us) >= MIN_PAUSE_US;
+                is_stalled = at_us.saturating_sub(progress_us) >= STOP_PAUSE.as_micros() as u64;
             }
             _ => {}
         }
     }
-    if exits >= MIN_EXITS {
+    if exits >= STOP_EXITS {
         return Some(Standstill::CrashLoop { exits });
     }
     is_stalled.then_some(Standstill::Stall)

@@ -3,6 +3,7 @@
 
 use super::builders::FAULT_ID;
 use super::{Candidate, RECOVERY_FAULT_ID, Scenarios};
+use crate::completion::limits::{EVICTION_HOLD, NEXT_ACK};
 use crate::drivers::generated::scenario::Scenario;
 use crate::drivers::service::behaviour::loads_data;
 use crate::drivers::service::matrix::{Setting, is_effect};
@@ -21,10 +22,6 @@ pub(in crate::drivers::service) const EVICTED: &str = "start-up-evicted";
 pub(in crate::drivers::service) const KILLED_AGAIN: &str = "start-up-killed-again";
 /// A restore can read any number of pages.
 const MAX_EVICTIONS: usize = 3;
-/// Longer than two of the usual poll timeouts of 1 s.
-const EVICTION_MS: u64 = 3000;
-/// Longer than the usual auto-commit interval.
-const NEXT_ACK_MS: u64 = 7000;
 
 /// The recoveries that the scenarios with one fault have shown.
 #[derive(Debug, Default)]
@@ -122,7 +119,7 @@ impl Scenarios<'_> {
                 InteractionFault::new(RECOVERY_FAULT_ID, request.clone(), Action::Evict);
             eviction.at_restart = true;
             eviction.nth = Some(nth);
-            eviction.lasts = Some(DurationSpec::Ms(EVICTION_MS));
+            eviction.lasts = Some(DurationSpec::Ms(EVICTION_HOLD.as_millis() as u64));
             let title = "The service loses its partitions again while it restores their state";
             scenarios.push(self.after_crash(
                 crash,
@@ -169,9 +166,10 @@ impl Scenarios<'_> {
             event: Some(event),
             ..InteractionFault::new(id, request.clone(), action)
         };
+        let next_ack_ms = behaviour.ack_delay_ms.max(NEXT_ACK.as_millis() as u64);
         let kill = InteractionFault {
             nth: Some(2),
-            lasts: Some(DurationSpec::Ms(delay_ms + NEXT_ACK_MS.max(behaviour.ack_delay_ms))),
+            lasts: Some(DurationSpec::Ms(delay_ms + next_ack_ms)),
             later_events: Some(service.events - later + 1),
             overtaken: true,
             ..fault(RECOVERY_FAULT_ID, held, Action::KillBefore)

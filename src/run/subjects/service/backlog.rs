@@ -1,9 +1,9 @@
 //! Lets a backlog build up while a service is running, so that it gets all partitions in one fetch.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::serial;
-use crate::completion::limits::{CRASH_LOOP_EXITS, SHORT_REACTION};
+use crate::completion::limits::{CRASH_LOOP_EXITS, FETCH_TIMEOUT, SHORT_REACTION};
 use crate::env::EnvError;
 use crate::evidence::event::Process;
 use crate::faults::target::{Proxy, Target};
@@ -13,9 +13,6 @@ use crate::run::subjects::start_worker;
 use crate::run::waiting::is_met_by;
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::wait::{self, PollOutcome};
-
-/// Longer than the 500 ms for which a Kafka broker usually keeps a fetch waiting.
-const FETCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs the producers among `workers` while no message is delivered, and removes them.
 pub(super) async fn build_up(

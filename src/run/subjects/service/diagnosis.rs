@@ -7,6 +7,7 @@ use super::topics::spelling::{group_setting, topic_setting};
 use super::topics::usage::Usage;
 use super::{compose, refused_versions, rejection, topics};
 use crate::checks::queries::settle_step_result;
+use crate::completion::limits::WRONG_NAME_SHARE;
 use crate::completion::rules::start_up::have_names_settled;
 use crate::evidence::History;
 use crate::evidence::event::{Event, SettleStep};
@@ -19,7 +20,8 @@ use crate::wire::Resource;
 pub(in crate::run) async fn abort_if_unusable(context: &UnitContext) {
     start::note_listeners(context).await;
     refused_versions::check(context).await;
-    match end_of_discovery(context).or_else(|| wrong_topic_or_group(context)) {
+    let unchanged_for = context.services().time_limit() / WRONG_NAME_SHARE;
+    match end_of_discovery(context).or_else(|| find_wrong_names(context, unchanged_for)) {
         Some(detail) => abort(context, Cause::NothingExamined, "program", detail),
         None => rejection::check(context).await,
     }
@@ -132,11 +134,6 @@ fn missed_end(reference: &History) -> Option<&str> {
 }
 
 /// Describes the topic or group that a service uses instead of the unit's, if any does.
-fn wrong_topic_or_group(context: &UnitContext) -> Option<String> {
-    // A service may set up other consumers first.
-    find_wrong_names(context, context.services().time_limit() / 4)
-}
-
 fn find_wrong_names(context: &UnitContext, unchanged_for: Duration) -> Option<String> {
     let consumers = context.services().workers_in_role(Role::Consumer);
     let mut consumers = consumers.filter(|name| !is_fed_by_services(context, name));

@@ -50,6 +50,7 @@ use tokio::sync::Mutex;
 pub(in crate::run) use self::diagnosis::abort_if_unusable;
 use self::pipeline::subscriptions;
 use super::{Subject, register, spawn};
+use crate::completion::limits::REACTION;
 use crate::completion::observation::Observation;
 use crate::effects;
 use crate::env::EnvError;
@@ -391,7 +392,7 @@ async fn position_of_event(context: &UnitContext, event: &str) -> Option<Positio
         let entry = log.into_iter().rfind(|entry| entry.event.as_deref() == Some(event))?;
         return Some(entry.position);
     }
-    let deadline = Instant::now() + Duration::from_secs(10);
+    let deadline = Instant::now() + REACTION;
     let position = wait::until("the producer's result", deadline, LOCAL_POLL_INTERVAL, || async {
         match context.progress().confirmations(event) {
             0 => PollOutcome::NotYet(format!("the publish of {event} is not acknowledged")),

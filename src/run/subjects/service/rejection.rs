@@ -8,6 +8,7 @@ use super::topics::spelling::{find_setting, is_dlq, topic_setting};
 use super::{quiescence, topics};
 use crate::checks::state::StateSpec;
 use crate::checks::state::error_topics::{Purpose, purpose_of};
+use crate::completion::limits::SHORT_REACTION;
 use crate::completion::rules::rejection::{Evidence, Problem, Stage, keeps_failing};
 use crate::effects;
 use crate::evidence::event::table::{Table, TableKind};
@@ -18,8 +19,6 @@ use crate::reports::progress::ProgressEvent;
 use crate::run::activity::Stopwatch;
 use crate::run::context::{UnitContext, abort};
 
-/// After this long without an effect, the user is shown the service's error.
-const NOTE_AFTER: Duration = Duration::from_secs(3);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
@@ -101,9 +100,9 @@ async fn assess(context: &UnitContext, check: &StateSpec, stage: Stage) {
         }
         return abort(context, Cause::NothingExamined, "program", format!("{problem}{quote}"));
     }
-    // One error proves nothing, but its retry may be a minute away.
+    // One error proves nothing, but its retry may be a minute away, so the user is shown it.
     let is_stuck = evidence.has_error && !evidence.has_effects && evidence.output.is_none();
-    if is_stuck && !state.has_noted_error && since_delivery.elapsed() >= NOTE_AFTER {
+    if is_stuck && !state.has_noted_error && since_delivery.elapsed() >= SHORT_REACTION {
         state_of(context).has_noted_error = true;
         let text = format!("the service has the message, and has written nothing yet{quote}");
         let _ = context.notices.send(ProgressEvent::Note { text });

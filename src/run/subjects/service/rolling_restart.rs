@@ -3,9 +3,10 @@
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::{backlog, handover};
+use crate::completion::limits::ROLLING_EVENT_INTERVAL;
 use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};
 use crate::faults::injection::Injection;
@@ -16,9 +17,6 @@ use crate::run::triggers::check_injection;
 use crate::spec::FaultSpec;
 use crate::spec::rolling_restart::RollingRestartSpec;
 use crate::wait::{self, PollOutcome};
-
-/// The events of one restart then last about as long as a shutdown and a rebalance.
-const EVENT_INTERVAL: Duration = Duration::from_millis(400);
 
 /// Holds most of the workload back, before any producer starts.
 pub(in crate::run) fn prepare(context: &Arc<UnitContext>) {
@@ -101,6 +99,6 @@ async fn replace(
 async fn publish_steadily(context: &UnitContext, events: RangeInclusive<u32>) {
     for ordinal in events {
         context.progress().feed.allow_up_to(ordinal);
-        wait::sleep_until(Instant::now() + EVENT_INTERVAL).await;
+        wait::sleep_until(Instant::now() + ROLLING_EVENT_INTERVAL).await;
     }
 }

@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use tokio::sync::Mutex;
 
 use super::{command, launches};
+use crate::completion::limits::STORE_TIMEOUT;
 use crate::effects::EffectSource;
 use crate::effects::probes::{CommandError, ERROR_PLACE, StoreCommands};
 use crate::env::EnvError;
@@ -22,7 +23,6 @@ use crate::run::log_lines::last_lines;
 use crate::run::triggers::http::Endpoints;
 use crate::suite::program::ProgramSpec;
 
-const TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_OUTPUT_MIB: usize = 64;
 const MAX_OUTPUT_BYTES: usize = MAX_OUTPUT_MIB << 20;
 /// How much of a failed command's stderr an error shows.
@@ -44,9 +44,9 @@ impl StoreCommands for UnitContext {
         let built =
             built.map_err(|error| CommandError::Failed(format!("cannot start: {error}")))?;
         let tag = format!("{}/{process}", self.mark);
-        let outcome = run_to_end(&self.spawner, built.clone(), tag.clone(), TIMEOUT).await;
+        let outcome = run_to_end(&self.spawner, built.clone(), tag.clone(), STORE_TIMEOUT).await;
         if launches::take_tls_failure(&launches::of(self, &process)) && outcome.is_err() {
-            return run_to_end(&self.spawner, built, tag, TIMEOUT).await;
+            return run_to_end(&self.spawner, built, tag, STORE_TIMEOUT).await;
         }
         outcome
     }
@@ -163,9 +163,9 @@ mod tests {
 
     #[tokio::test]
     async fn only_the_output_of_a_command_that_succeeds_is_returned() {
-        let output = run("succeeds", "cat; echo {}; echo note >&2", TIMEOUT).await;
+        let output = run("succeeds", "cat; echo {}; echo note >&2", STORE_TIMEOUT).await;
         assert_eq!(output.expect("output"), b"{}\n");
-        let failed = run("fails", "echo PRIVATE; echo locked >&2; exit 3", TIMEOUT).await;
+        let failed = run("fails", "echo PRIVATE; echo locked >&2; exit 3", STORE_TIMEOUT).await;
         let Err(CommandError::Failed(problem)) = failed else { panic!("{failed:?}") };
         assert!(problem.ends_with("3; its stderr ends with: locked"), "{problem}");
         assert!(!problem.contains("PRIVATE"), "{problem}");
@@ -175,7 +175,7 @@ mod tests {
     async fn a_command_that_hangs_or_floods_is_killed() {
         for (script, timeout, expected) in [
             ("sleep 1000 & wait", Duration::from_secs(1), "did not end within 1 s"),
-            ("yes", TIMEOUT, "cannot be read: it printed more than 64 MiB"),
+            ("yes", STORE_TIMEOUT, "cannot be read: it printed more than 64 MiB"),
         ] {
             let outcome = run("unusable", script, timeout).await;
             let Err(CommandError::Unusable(problem)) = outcome else { panic!("{script}") };

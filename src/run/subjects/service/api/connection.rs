@@ -8,6 +8,7 @@ use tokio::net::TcpStream;
 
 use super::error::ApiError;
 use super::{POLL_INTERVAL, Route, state_of};
+use crate::completion::limits::API_SHARE;
 use crate::effects::http::client::{Request, Response};
 use crate::evidence::event::Process;
 use crate::faults::target::Progress;
@@ -19,7 +20,7 @@ use crate::wait::{self, PollOutcome};
 
 /// How long a service may rest before it listens or responds: 30 s with the default deadline.
 pub(super) fn patience(context: &UnitContext) -> Duration {
-    context.services().time_limit() / 6
+    context.services().time_limit() / API_SHARE
 }
 
 /// Polls until there is a value, or the unit is halted or out of time.

@@ -23,7 +23,6 @@ use crate::suite::request::RequestLine;
 use crate::wire::generated_ids::GeneratedIds;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Default)]
 pub(in crate::run) struct ApiState {

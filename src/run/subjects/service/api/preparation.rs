@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use super::connection::{self, patience, wait_for};
 use super::error::ApiError;
-use super::{POLL_INTERVAL, RETRY_DELAY, Route, routes, state_of, template};
-use crate::completion::limits::BUSY_FACTOR;
+use super::{POLL_INTERVAL, Route, routes, state_of, template};
+use crate::completion::limits::{API_RETRY_DELAY, BUSY_FACTOR};
 use crate::evidence::event::{Event, Process};
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;
@@ -122,7 +122,7 @@ async fn send_start_request(
         if is_final || since.unstarved(context) > patience(context) {
             return Err(ApiError::rejected(route, "at its start", &request, response.as_ref()));
         }
-        wait::sleep_until(Instant::now() + RETRY_DELAY).await;
+        wait::sleep_until(Instant::now() + API_RETRY_DELAY).await;
     }
 }
 

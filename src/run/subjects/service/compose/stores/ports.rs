@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 
 use super::datagrams;
 use super::server::ProxiedServer;
+use crate::completion::limits::{KNOWN_STORE_START, STORE_TIMEOUT};
 use crate::containers::compose::network::Anchor;
 use crate::env::EnvError;
 use crate::names::Cause;
@@ -27,9 +28,6 @@ const MAX_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// One socket can open as another closes, so an unchanged count is trusted only for this long.
 const MAX_LISTING_AGE: Duration = Duration::from_secs(3);
 const START_POLL_INTERVAL: Duration = Duration::from_millis(200);
-const START_TIMEOUT: Duration = Duration::from_secs(30);
-/// MySQL first creates its data directory.
-const KNOWN_STORE_START_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Copy)]
 pub(super) enum Origin {
@@ -43,8 +41,7 @@ pub(super) async fn wait_for_first(server: &ProxiedServer) {
         return;
     }
     let is_known = server.protocol_of_image().is_some();
-    let deadline =
-        Instant::now() + if is_known { KNOWN_STORE_START_TIMEOUT } else { START_TIMEOUT };
+    let deadline = Instant::now() + if is_known { KNOWN_STORE_START } else { STORE_TIMEOUT };
     let dependency = &server.dependency;
     // As under Compose, the service starts anyway. A crash of the server is reported later.
     let _ = wait::until("a server to listen", deadline, START_POLL_INTERVAL, || async {
