@@ -5,16 +5,35 @@ use std::time::{Duration, Instant};
 
 use super::injection::{Injection, last_for};
 use super::kill;
-use super::target::Outcome;
+use super::target::{Outcome, Target};
 use crate::effects::http::Call;
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
-use crate::spec::http::HttpAction;
+use crate::names::event_id::event_id;
+use crate::spec::http::{HttpAction, HttpFaultSpec};
 use crate::wait;
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
-/// A bulk request can have thousands of events; a receipt names this many.
-const EVENTS_PER_RECEIPT: usize = 100;
+/// A batch or a bulk request can have thousands of events; a receipt names this many.
+pub(crate) const EVENTS_PER_RECEIPT: usize = 100;
+
+impl HttpFaultSpec {
+    /// Runs from the trigger until the process is back at work.
+    pub(crate) async fn on_call(
+        &self,
+        process: &Process,
+        call: Call,
+        unit: &dyn Target,
+    ) -> Result<(), EnvError> {
+        let injection = Injection::new(&self.id, unit);
+        let event = self.event.map(event_id).or_else(|| call.events().into_iter().next());
+        injection.record_request(process, event);
+        let lasts = self.lasts.map(|time| injection.duration(time)).transpose()?;
+        inject(injection, self.action, lasts, process, call).await?;
+        injection.record_healing(Ok::<_, EnvError>(String::from("the endpoint responds again")));
+        if self.action.kills() { unit.restart(process).await } else { Ok(()) }
+    }
+}
 
 /// Injects the fault and records its stages. The caller restarts a process that was killed.
 pub(crate) async fn inject(

@@ -37,6 +37,12 @@ impl<'a> Injection<'a> {
         self.record(FaultStage::Triggered { process: None, point: None, event });
     }
 
+    /// Records that a request of this process has triggered the fault.
+    #[cfg(feature = "servers")]
+    pub fn record_request(self, process: &Process, event: Option<String>) {
+        self.record(FaultStage::Triggered { process: Some(process.clone()), point: None, event });
+    }
+
     /// Records a failpoint trigger, and returns the state of its event before the fault.
     pub async fn record_failpoint(
         self,

@@ -96,7 +96,7 @@ pub(crate) trait Injector: Send + Sync {
 /// A schedule has its own trigger, `run::triggers::chaos`.
 impl Injector for ChaosSpec {}
 
-/// `run::triggers::http` calls `http::inject` with the request.
+/// `run::triggers::interaction` calls its `on_call` with the request.
 impl Injector for HttpFaultSpec {}
 
 /// `run::triggers::interaction` calls `interaction::inject`.

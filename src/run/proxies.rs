@@ -21,7 +21,7 @@ use super::subjects::service::compose::ComposeUnit;
 use super::subjects::service::compose::stores::ProxiedServer;
 use super::subjects::service::{redriver, schedule};
 use super::subjects::{self, service};
-use super::triggers::{chaos, frame, interaction};
+use super::triggers::{chaos, interaction};
 use super::workload;
 use crate::checks::ExtraEvidence;
 use crate::env::TrafficCounters;
@@ -220,9 +220,7 @@ impl UnitHooks {
         if context.unit.records.as_deref() == Some(context.worker_name(process)) {
             record_frame(&context, server, process, frame);
         }
-        let injection =
-            interaction::frames::on_frame(&context, server.into(), "", process, frame, meaning)
-                .or_else(|| frame::on_frame(&context, server, process, frame, meaning));
+        let injection = interaction::frames::on_frame(&context, server, process, frame, meaning);
         match &injection {
             Some(injection) => record_interception(&context, &injection.fault),
             None => subjects::of_process(&context, process).observe_frame(process, frame),
@@ -256,7 +254,7 @@ impl ProxyHooks for UnitHooks {
     fn wants(&self, server: ServerKind) -> BTreeSet<String> {
         let Some(context) = self.0.upgrade() else { return BTreeSet::new() };
         let unit = &context.unit;
-        let mut kinds = frame::wanted_kinds(&context, server);
+        let mut kinds = interaction::frames::wanted_kinds(&context, server);
         // A service that still sends statements may have work pending.
         let counts_statements = server == ServerKind::Postgres
             && (unit.needs_evidence(ExtraEvidence::Statements) || unit.state_check().is_some());
@@ -333,10 +331,7 @@ impl ProxyHooks for UnitHooks {
         let Some(context) = self.0.upgrade() else { return };
         let released = async {
             match suite_fault(&context, injection) {
-                Some(FaultSpec::Interaction(fault)) => {
-                    interaction::wait_for_release(&context, fault, process).await
-                }
-                Some(fault) => frame::on_held(&context, fault, process, frame).await,
+                Some(fault) => interaction::frames::on_held(&context, fault, process, frame).await,
                 None if injection.fault == redriver::SUBSCRIBE_PAUSE => {
                     redriver::create_subscriptions(&context).await;
                 }
@@ -351,11 +346,8 @@ impl ProxyHooks for UnitHooks {
 
     fn struck(&self, injection: FrameInjection, process: &Process, frame: &Frame, copies: u32) {
         let Some(context) = self.0.upgrade() else { return };
-        match suite_fault(&context, &injection).cloned() {
-            Some(FaultSpec::Interaction(fault)) => {
-                interaction::frames::on_applied(&context, &fault, process, frame, copies)
-            }
-            Some(fault) => frame::on_applied(&context, fault, process.clone(), frame, copies),
+        match suite_fault(&context, &injection) {
+            Some(fault) => interaction::frames::on_applied(&context, fault, process, frame, copies),
             None if injection.fault == redriver::SUBSCRIBE_PAUSE => {}
             None if injection.fault == schedule::frames::INJECTION => {}
             None => chaos::frames::on_applied(&context, injection, process, frame, copies),

@@ -13,7 +13,7 @@ use crate::proxy::FrameInjection;
 use crate::proxy::store::StoreProxy;
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::{consumption, requests, schedule};
-use crate::run::triggers::interaction;
+use crate::run::triggers::interaction::frames;
 use crate::run::{event_trace, request_trace, workload};
 use crate::stores::opaque;
 use crate::wire::Frame;
@@ -75,7 +75,7 @@ impl StoreObserver {
         }
         let dependency =
             if opaque::has_parsed(frame) { Dependency::Tcp } else { Dependency::Database };
-        interaction::frames::on_frame(context, dependency, &self.server, process, frame, meaning)
+        frames::on_operations(context, dependency, &self.server, process, frame, meaning)
             .inspect(|injection| record_interception(context, &injection.fault))
             .or_else(|| schedule::frames::on_database_frame(context, process, frame, meaning))
     }

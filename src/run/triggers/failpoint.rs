@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{announce, check_injection};
+use super::{check_injection, finish};
 use crate::evidence::event::FailpointHit;
 use crate::faults::target::Processes;
 use crate::names::event_id::event_id;
@@ -25,8 +25,7 @@ pub(in crate::run) fn on_pause(context: &Arc<UnitContext>, paused: FailpointHit)
         Decision::Inject(fault) => context.spawn(|context| async move {
             let outcome = fault.injector().on_failpoint(&paused, context.as_ref()).await;
             check_injection(&context, fault.id(), outcome);
-            announce(&context, fault.id());
-            context.progress().note_fault_finished(fault.id());
+            finish(&context, fault.id());
         }),
     }
 }

@@ -1,4 +1,4 @@
-//! Starts a unit's HTTP endpoints, and triggers faults when their requests arrive.
+//! Starts a unit's HTTP endpoints, and offers their calls to the triggers.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -8,18 +8,14 @@ use std::sync::{Arc, OnceLock, Weak};
 use async_trait::async_trait;
 use tokio::net::TcpListener;
 
-use super::{announce, chaos, check_injection, interaction};
+use super::{chaos, interaction};
 use crate::checks::state::StateSpec;
 use crate::effects::EffectSource;
 use crate::effects::http::{self, Call, Endpoint, Exchange};
 use crate::env::EnvError;
+use crate::evidence::event::Process;
 use crate::evidence::event::table::Table;
-use crate::evidence::event::{Event, FaultStage, Process};
-use crate::faults;
-use crate::faults::injection::Injection;
-use crate::faults::target::{Probes, Processes};
 use crate::names::Cause;
-use crate::names::event_id::event_id;
 use crate::process::sockets::SocketOwner;
 use crate::proxy::incoming::Incoming;
 use crate::run::context::{UnitContext, abort};
@@ -27,7 +23,6 @@ use crate::run::subjects::service::compose::clients::{self, container_address};
 use crate::run::subjects::service::requests;
 use crate::run::{event_trace, request_trace};
 use crate::spec::FaultSpec;
-use crate::spec::http::HttpFaultSpec;
 use crate::suite::endpoint::{EndpointSpec, url_placeholder};
 
 /// The running endpoints of a unit.
@@ -89,17 +84,12 @@ impl EffectSource for Endpoints<'_> {
     }
 }
 
-/// Opens a port that the unit's services can reach. Its address is the one in the endpoint's URL.
-async fn listen(_context: &UnitContext) -> io::Result<TcpListener> {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await
-}
-
 /// The endpoints run until the unit's tasks are aborted.
 async fn start(context: &Arc<UnitContext>) -> io::Result<Vec<Arc<Endpoint>>> {
     let check = context.unit.state_check().cloned().unwrap_or_default();
     let mut endpoints = Vec::new();
     for spec in declared_endpoints(context) {
-        let listener = listen(context).await?;
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let endpoint = Arc::new(Endpoint::new(spec, check.clone(), listener.local_addr()?));
         endpoints.push(Arc::clone(&endpoint));
         context.spawn(move |context| serve(context, endpoint, listener.into(), None));
@@ -174,15 +164,6 @@ async fn handle(
     request_trace::note_call(context, &call);
     let _pending = requests::begin_call(context, call.process.as_ref(), &call.events());
     let Some(call) = interaction::calls::offer(context, call).await? else { return Ok(()) };
-    if let Some(process) = call.process.clone()
-        && let Some(spec) = triggered_fault(context, &call, &process)
-    {
-        let outcome = run_fault(context, spec, &process, call).await;
-        check_injection(context, &spec.id, outcome);
-        announce(context, &spec.id);
-        context.progress().note_fault_finished(&spec.id);
-        return Ok(());
-    }
     match chaos::http::offer(context, call) {
         Some(call) => call.complete().await,
         None => Ok(()),
@@ -216,58 +197,6 @@ fn find_caller(
         [only] => Some(only.process.clone()),
         _ => None,
     }
-}
-
-fn http_faults(context: &UnitContext) -> impl Iterator<Item = &HttpFaultSpec> {
-    context.unit.faults.iter().filter_map(|fault| match fault {
-        FaultSpec::Http(spec) => Some(spec),
-        _ => None,
-    })
-}
-
-fn triggered_fault<'a>(
-    context: &'a UnitContext,
-    call: &Call,
-    process: &Process,
-) -> Option<&'a HttpFaultSpec> {
-    // Every fault counts the request, even if another one is triggered by it.
-    let due: Vec<_> =
-        http_faults(context).filter(|spec| is_due(context, spec, call, process)).collect();
-    due.into_iter().find(|spec| context.progress().mark_triggered(&spec.id))
-}
-
-/// Counts the request for the fault, and returns whether it is selected.
-fn is_due(context: &UnitContext, spec: &HttpFaultSpec, call: &Call, process: &Process) -> bool {
-    let progress = context.progress();
-    let is_counted = match spec.event {
-        Some(ordinal) => call.events().contains(&event_id(ordinal)),
-        None => progress.events_received() > 0,
-    };
-    is_counted
-        && spec.endpoint == call.endpoint.name()
-        && spec.worker == context.worker_name(process)
-        && progress.count_arrival(&spec.id) >= spec.nth.unwrap_or(1)
-}
-
-async fn run_fault(
-    context: &UnitContext,
-    spec: &HttpFaultSpec,
-    process: &Process,
-    call: Call,
-) -> Result<(), EnvError> {
-    let injection = Injection::new(&spec.id, context);
-    context.recorder.record(Event::Intercepted { fault: spec.id.clone() });
-    // The process may exit in reaction to the fault, so its sockets are sampled now.
-    context.record_sockets(&spec.id);
-    let event = spec.event.map(event_id).or_else(|| call.events().into_iter().next());
-    injection.record(FaultStage::Triggered { process: Some(process.clone()), point: None, event });
-    let lasts = spec.lasts.map(|time| injection.duration(time)).transpose()?;
-    faults::http::inject(injection, spec.action, lasts, process, call).await?;
-    injection.record_healing(Ok::<_, EnvError>(String::from("the endpoint responds again")));
-    if spec.action.kills() {
-        context.restart(process).await?;
-    }
-    Ok(())
 }
 
 #[cfg(test)]

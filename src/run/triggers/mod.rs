@@ -1,18 +1,17 @@
-//! Decides when faults start: at a worker's failpoint, at a frame in the proxy, at an HTTP
-//! request, or on a chaos schedule. A trigger injects nothing itself; it calls the injectors in
-//! `faults`.
+//! Decides when faults start: at a worker's failpoint, at a request (`interaction`), or on a chaos
+//! schedule. A trigger injects nothing itself; it calls the injectors in `faults`.
 
 pub(super) mod chaos;
 pub(super) mod failpoint;
-pub(super) mod frame;
 pub(super) mod http;
 pub(super) mod interaction;
-mod outage;
 
 use super::context::{UnitContext, abort};
 use crate::env::EnvError;
+use crate::evidence::event::{FaultStage, Process};
 use crate::names::Cause;
 use crate::reports::progress::ProgressEvent;
+use crate::wire::Frame;
 
 /// Aborts the unit if an injector failed, because the effect of its fault is unknown.
 pub(super) fn check_injection(context: &UnitContext, fault: &str, outcome: Result<(), EnvError>) {
@@ -24,4 +23,23 @@ pub(super) fn check_injection(context: &UnitContext, fault: &str, outcome: Resul
 fn announce(context: &UnitContext, fault: &str) {
     let unit = context.unit.id.clone();
     let _ = context.notices.send(ProgressEvent::FaultStruck { unit, fault: fault.to_owned() });
+}
+
+/// A fault that repeats is announced only once.
+fn finish(context: &UnitContext, fault: &str) {
+    if !context.progress().is_fault_finished(fault) {
+        announce(context, fault);
+        context.progress().note_fault_finished(fault);
+    }
+}
+
+fn frame_receipt(process: &Process, frame: &Frame, events: Vec<String>, copies: u32) -> FaultStage {
+    FaultStage::FrameStruck {
+        process: process.clone(),
+        frame: frame.kind.clone(),
+        id: frame.id,
+        bytes: frame.bytes.len() as u64,
+        events,
+        passed: copies,
+    }
 }

@@ -11,6 +11,7 @@ use crate::names::interaction::{Dependency, Operation};
 use crate::names::{SQL, ServerKind, kind_matches};
 use crate::proxy::{FrameInjection, ProxyAction};
 use crate::run::context::UnitContext;
+use crate::run::triggers::frame_receipt;
 use crate::spec::chaos::{ChaosSpec, SqlRequest, Step, StepFrame, StepKind};
 use crate::wire::operation::Meaning;
 use crate::wire::{self, Frame};
@@ -80,15 +81,8 @@ fn event_ordinals(context: &UnitContext, frame: &Frame) -> Vec<u32> {
 }
 
 fn receipt(context: &UnitContext, process: &Process, frame: &Frame, copies: u32) -> FaultStage {
-    let ordinals = event_ordinals(context, frame);
-    FaultStage::FrameStruck {
-        process: process.clone(),
-        frame: frame.kind.clone(),
-        id: frame.id,
-        bytes: frame.bytes.len() as u64,
-        events: ordinals.into_iter().take(EVENTS_PER_RECEIPT).map(event_id).collect(),
-        passed: copies,
-    }
+    let ordinals = event_ordinals(context, frame).into_iter().take(EVENTS_PER_RECEIPT);
+    frame_receipt(process, frame, ordinals.map(event_id).collect(), copies)
 }
 
 /// Returns the proxy's action if an active step makes this request fail, or a step starts at it.

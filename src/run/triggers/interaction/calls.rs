@@ -3,12 +3,15 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::{Request, is_service, note_failure, on_request, wait_for_release};
+use super::selection::View;
+use super::{Request, count_failure, is_service, on_request, receipt, trigger, wait_for_release};
 use crate::effects::http::Call;
 use crate::env::EnvError;
 use crate::evidence::event::Process;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::run::context::UnitContext;
+use crate::run::triggers::{check_injection, finish};
+use crate::spec::FaultSpec;
 use crate::spec::interaction::{Action, InteractionFault, RequestError};
 use crate::wire::operation::Side;
 
@@ -17,9 +20,7 @@ pub(in crate::run) async fn offer(
     context: &Arc<UnitContext>,
     call: Call,
 ) -> Result<Option<Call>, EnvError> {
-    let is_setting_up = context.progress().feed.is_setting_up.load(Ordering::SeqCst);
-    let caller = call.process.clone().filter(|process| is_service(context, process));
-    let Some(process) = caller.filter(|_| !is_setting_up) else { return Ok(Some(call)) };
+    let Some(process) = call.process.clone() else { return Ok(Some(call)) };
     let operation = if call.is_write() { Operation::Call } else { Operation::Read };
     let label = call.label();
     let request = Request {
@@ -35,8 +36,19 @@ pub(in crate::run) async fn offer(
         label: &label,
         bytes: call.body_bytes(),
     };
-    let Some(fault) = on_request(context, &request) else { return Ok(Some(call)) };
-    disrupt(context, fault, &request, call).await?;
+    let is_setting_up = context.progress().feed.is_setting_up.load(Ordering::SeqCst);
+    let is_logged = is_service(context, &process) && !is_setting_up;
+    if is_logged && let Some(fault) = on_request(context, &request) {
+        disrupt(context, fault, &request, call).await?;
+        return Ok(None);
+    }
+    let view = View::Call { endpoint: &request.interaction.object, events: &request.events };
+    let Some(FaultSpec::Http(fault)) = trigger(context, &process, view) else {
+        return Ok(Some(call));
+    };
+    let outcome = fault.on_call(&process, call, context.as_ref()).await;
+    check_injection(context, &fault.id, outcome);
+    finish(context, &fault.id);
     Ok(None)
 }
 
@@ -51,14 +63,14 @@ async fn disrupt(
         call.hang_up();
         wait_for_release(context, fault, request.process).await;
         call.apply().await?;
-        note_failure(context, fault, request);
+        count_failure(context, &fault.id, receipt(fault, request));
         return Ok(());
     }
     if fault.action.acts_on_response() {
         call.apply().await?;
     }
     if !fault.action.holds_request() {
-        note_failure(context, fault, request);
+        count_failure(context, &fault.id, receipt(fault, request));
     }
     // After a kill, the process must not get to react to the closed connection.
     if fault.action.holds_request() || fault.action == Action::KillAfter {

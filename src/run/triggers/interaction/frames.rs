@@ -1,25 +1,86 @@
-//! Presents the frames in the proxy as requests, and chooses the proxy's part of each action.
+//! Connects a suite's faults to the proxy. A frame is one message of a wire protocol, such as a
+//! Kafka `ProduceRequest`. The proxy calls `on_frame` before it forwards one, `on_held` while a
+//! fault holds it, and `on_applied` once it has carried out the fault's action.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Request, drops_publishes, faults_of, is_service, note_failure, on_request};
+use super::selection::{FrameView, View};
+use super::{
+    Request, count_failure, drops_publishes, faults_of, is_service, on_request, receipt,
+    run_injector, trigger, wait_for_release,
+};
 use crate::brokers::UnitNames;
 use crate::evidence::event::Process;
+use crate::faults::injection::Injection;
 use crate::faults::target::Proxy;
 use crate::names::interaction::{CLAIM, Dependency, Interaction, Operation};
 use crate::names::unique_names::UniqueNames;
+use crate::names::{ServerKind, kind_matches};
 use crate::proxy::{FrameInjection, ProxyAction};
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::api::attribution;
+use crate::run::triggers::{check_injection, frame_receipt};
 use crate::run::{subjects, workload};
+use crate::spec::FaultSpec;
 use crate::spec::cut::{NetworkFault, ServerRole};
+use crate::spec::frame::{FrameAction, FrameSelector};
 use crate::spec::interaction::{Action, InteractionFault, RequestError};
 use crate::wire::operation::{FrameOperation, Meaning, Side};
-use crate::wire::{Frame, refusal};
+use crate::wire::{self, Frame, refusal};
+
+/// The kinds of frame that the unit's faults must see before they are forwarded.
+pub(in crate::run) fn wanted_kinds(context: &UnitContext, server: ServerKind) -> BTreeSet<String> {
+    let faults = &context.unit.faults;
+    let is_awaited = |kind: &String| {
+        let mut names = faults.iter().filter_map(|fault| fault.triggering_frame()?.0.get(&server));
+        names.any(|name| kind_matches(kind, name))
+    };
+    let sees_all = faults.iter().any(needs_every_frame);
+    wire::frame_kinds(server).into_iter().filter(|kind| sees_all || is_awaited(kind)).collect()
+}
+
+/// Counting must see where an event's traffic starts, and no frame may pass a disconnection.
+fn needs_every_frame(fault: &FaultSpec) -> bool {
+    let selector = fault.triggering_frame().map(|(_, selector)| selector);
+    matches!(selector, Some(FrameSelector::Since(_) | FrameSelector::During(_)))
+        || disconnects(fault)
+        || fault.scaled_worker().is_some()
+}
+
+/// Whether the fault separates the process from all of its servers, so that it seems to crash.
+fn disconnects(fault: &FaultSpec) -> bool {
+    fault.frame_action().is_some_and(FrameAction::disconnects)
+        || fault.as_interaction().is_some_and(|spec| spec.action == Action::KillAfter)
+}
+
+/// Returns the proxy's action if a fault applies to this frame of the broker or of PostgreSQL.
+pub(in crate::run) fn on_frame(
+    context: &Arc<UnitContext>,
+    server: ServerKind,
+    process: &Process,
+    frame: &Frame,
+    meaning: &Meaning,
+) -> Option<FrameInjection> {
+    let injection = on_operations(context, server.into(), "", process, frame, meaning);
+    let names_frames = context.unit.faults.iter().any(|fault| fault.triggering_frame().is_some());
+    if injection.is_some() || !names_frames {
+        return injection;
+    }
+    let events = context.planned_events(frame);
+    let view = FrameView { server, frame, meaning, planned_events: &events };
+    let fault = trigger(context, process, View::Frame(view))?;
+    let action = match fault.frame_action() {
+        Some(action) => ProxyAction::from_frame_action(action, context.unit.scope.ack_timeout_ms),
+        // Other faults take the server down while the frame is held.
+        None => ProxyAction::HoldAndSever,
+    };
+    Some(FrameInjection { fault: fault.id().to_owned(), does: action })
+}
 
 /// Returns the proxy's action if a fault applies to one of the frame's operations. `server` is
 /// empty except for a store.
-pub(in crate::run) fn on_frame(
+pub(in crate::run) fn on_operations(
     context: &Arc<UnitContext>,
     dependency: Dependency,
     server: &str,
@@ -40,7 +101,7 @@ pub(in crate::run) fn on_frame(
         attribution::add_to_frame(context, process, interaction, *side, &frame.bytes, events);
         let fault = on_request(context, &request)
             .or_else(|| on_request(context, &to_claim(request, meaning)?))?;
-        let action = if drops_publishes(context, fault) {
+        let action = if drops_publishes(context.unit.broker, fault) {
             ProxyAction::Drop
         } else {
             proxy_action(fault, frame, operation.side)
@@ -144,8 +205,66 @@ fn proxy_action(fault: &InteractionFault, frame: &Frame, side: Side) -> ProxyAct
     ProxyAction::for_interaction(fault.action, side, error_response)
 }
 
+/// Returns when the proxy may stop holding a fault's frame.
+pub(in crate::run) async fn on_held(
+    context: &UnitContext,
+    fault: &FaultSpec,
+    process: &Process,
+    frame: &Frame,
+) {
+    if let Some(spec) = fault.as_interaction() {
+        return wait_for_release(context, spec, process).await;
+    }
+    context.wait_until_registered(process).await;
+    let outcome = fault.injector().on_frame_held(process, &frame.events, context).await;
+    check_injection(context, fault.id(), outcome);
+}
+
 /// The proxy has acted on a frame, and has not closed its connection yet.
 pub(in crate::run) fn on_applied(
+    context: &Arc<UnitContext>,
+    fault: &FaultSpec,
+    process: &Process,
+    frame: &Frame,
+    copies: u32,
+) {
+    if let Some(proxies) = context.proxies().filter(|_| disconnects(fault)) {
+        proxies.disconnect(process);
+    }
+    if let Some(spec) = fault.as_interaction() {
+        return after_operation(context, spec, process, frame, copies);
+    }
+    let mut events = context.planned_events(frame);
+    let receipt = frame_receipt(process, frame, events.clone(), copies);
+    if let FaultSpec::Outage(spec) = fault {
+        if count_failure(context, &spec.id, receipt.clone()) > 1 {
+            return;
+        }
+        // The first connection closes only after this, so that no quick retry gets through.
+        if let Some(server) = spec.unreachable_server() {
+            context.cut(server, None, NetworkFault::Refused);
+        }
+    }
+    let injection = Injection::new(fault.id(), context.as_ref());
+    if events.is_empty() {
+        injection.record_request(process, None);
+    }
+    for event in &events {
+        injection.record_request(process, Some(event.clone()));
+    }
+    injection.record(receipt);
+    for _ in 0..copies {
+        subjects::of_process(context, process).observe_frame(process, frame);
+    }
+    // The process may never have seen the events of a delivery, so they are not probed.
+    if wire::is_delivery(&frame.kind) {
+        events.clear();
+    }
+    run_injector(context, fault.clone(), process.clone(), events);
+}
+
+/// An `interaction` fault has run since its trigger, and may be waiting for this request to fail.
+fn after_operation(
     context: &UnitContext,
     fault: &InteractionFault,
     process: &Process,
@@ -160,9 +279,6 @@ pub(in crate::run) fn on_applied(
     }
     if fault.action.holds_request() {
         return;
-    }
-    if let Some(proxies) = context.proxies().filter(|_| fault.action == Action::KillAfter) {
-        proxies.disconnect(process);
     }
     // This comes before the connection closes, so that no quick retry gets through.
     let is_first = context.progress().failure_count(&fault.id) == 0;
@@ -183,7 +299,7 @@ pub(in crate::run) fn on_applied(
         label: &frame.kind,
         bytes: frame.bytes.len() as u64,
     };
-    note_failure(context, fault, &request);
+    count_failure(context, &fault.id, receipt(fault, &request));
 }
 
 #[cfg(test)]

@@ -1,36 +1,38 @@
-//! Triggers `interaction` faults. The proxy and the HTTP endpoints pass every request of a service
-//! through here, and then carry out the action in their own protocol.
+//! Triggers every fault that a suite places at a request. `frames` and `calls` offer the traffic of
+//! the proxy and of the HTTP endpoints, `selection` chooses the fault, and this file starts it.
+//! `frames` and `calls` then carry out its action in their own protocol.
 
 pub(in crate::run) mod calls;
 pub(in crate::run) mod frames;
 pub(in crate::run) mod later_events;
+mod selection;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::outage::RECORDED_FAILURES;
-use super::{announce, check_injection};
+use self::selection::{Selected, Selector, View};
+use super::{check_injection, finish};
 use crate::completion::limits::BACKGROUND_WORK;
-use crate::evidence::event::{FaultStage, Process};
+use crate::evidence::event::{Event, FaultStage, Process};
 use crate::faults;
+use crate::faults::http::EVENTS_PER_RECEIPT;
 use crate::faults::injection::Injection;
 use crate::faults::target::{Probes, Progress};
 use crate::names::event_id::event_id;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::names::{BrokerKind, Role};
 use crate::run::context::UnitContext;
-use crate::run::request_log::RequestLog;
 use crate::run::subjects::service::{handover, pipeline};
 use crate::spec::FaultSpec;
+use crate::spec::frame::FrameAction;
 use crate::spec::interaction::{Action, InteractionFault};
-use crate::spec::outage::Interruption;
 use crate::wait::{self, PollOutcome};
 use crate::wire::operation::Side;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const SILENT_POLL_DELAY: Duration = Duration::from_secs(1);
-/// A batch can have thousands of events; a receipt names this many.
-const EVENTS_PER_RECEIPT: usize = 100;
+/// A worker can retry thousands of times, so only this many failures are recorded.
+const RECORDED_FAILURES: u32 = 5;
 /// While a group rebalances, this many further requests wait, each for at most this long. Without
 /// them the queued work would be done before the new assignment arrives.
 const PACED_REQUESTS: u32 = 3;
@@ -100,15 +102,30 @@ fn on_request<'a>(
     } else if counts_responses {
         log.note_known(&request.interaction);
     }
-    // Every fault counts the request, even if another one is triggered by it.
-    let due: Vec<_> =
-        faults_of(context).filter(|fault| is_due(context, log, fault, request)).collect();
-    match due.into_iter().find(|fault| context.progress().mark_triggered(&fault.id)) {
-        Some(fault) => {
-            start(context, fault, request);
+    trigger(context, request.process, View::Operation(request))?.as_interaction()
+}
+
+/// Returns the fault that applies to a request, and starts it if the request is its trigger.
+fn trigger<'a>(
+    context: &'a Arc<UnitContext>,
+    process: &Process,
+    view: View<'_>,
+) -> Option<&'a FaultSpec> {
+    let selector = Selector {
+        progress: context.progress(),
+        log: &context.proxies()?.requests,
+        broker: context.unit.broker,
+        process,
+        worker: context.worker_name(process),
+        has_rejoined: handover::has_rejoined(context, process),
+        is_rebalancing: handover::is_rebalancing(context, process),
+    };
+    match selector.select(&context.unit.faults, view)? {
+        Selected::Starts(fault) => {
+            start(context, fault, process, view);
             Some(fault)
         }
-        None => faults_of(context).find(|fault| still_applies(context, fault, request)),
+        Selected::Continues(fault) => Some(fault),
     }
 }
 
@@ -124,122 +141,59 @@ fn ends_start_up(context: &UnitContext, request: &Request<'_>) -> bool {
     !request.events.is_empty() || is_output && only_sends || is_fed
 }
 
-/// Counts the request for the fault, and returns whether it is selected.
-fn is_due(
-    context: &UnitContext,
-    log: &RequestLog,
-    fault: &InteractionFault,
-    request: &Request<'_>,
-) -> bool {
-    if !fault.action.applies_at(request.side) || !fault.at.matches(&request.interaction) {
-        return false;
-    }
-    let is_counted = match fault.event.map(event_id) {
-        // A client can fetch in the background while the service restores its state.
-        None if fault.at_restart && fault.action == Action::Evict => {
-            handover::has_rejoined(context, request.process)
-        }
-        None if fault.at_restart => {
-            request.process.incarnation > 1 && !log.is_working(request.process)
-        }
-        // A process that only runs jobs sees its first event after it has claimed one.
-        None => log.is_working(request.process) || fault.at.is_claim(),
-        Some(event) if fault.without_id => log.has_worked_on(&fault.at.worker, &event),
-        Some(event) => request.events.contains(&event),
-    };
-    is_counted && context.progress().count_arrival(&fault.id) >= fault.nth.unwrap_or(1)
-}
-
-/// Whether a fault that has started also affects this later request.
-fn still_applies(context: &UnitContext, fault: &InteractionFault, request: &Request<'_>) -> bool {
-    let progress = context.progress();
-    let is_active = progress.is_triggered(&fault.id) && !progress.is_fault_finished(&fault.id);
-    if !is_active || request.side == Side::Response {
-        return false;
-    }
-    let is_held = progress.is_frame_held(&fault.id);
-    let is_same_process = progress.affected_process(&fault.id).as_ref() == Some(request.process);
-    let is_same_kind = fault.at.matches(&request.interaction);
-    let names_event = fault.event.is_some_and(|event| request.events.contains(&event_id(event)));
-    match fault.action {
-        Action::LastingError => {
-            let is_retry = names_event || fault.without_id || fault.event.is_none();
-            let is_spared = fault.then == Some(Interruption::Rebalance) && !is_same_process;
-            is_held && is_same_kind && is_retry && !is_spared
-        }
-        // A client can time out before the kill, and its retry would then complete the work. Other
-        // events may overtake the request, except on a producer's one connection.
-        Action::KillBefore => {
-            let is_any_publish = fault.at.operation == Operation::Publish
-                && (fault.without_id || fault.event.is_none() || drops_publishes(context, fault));
-            is_held && is_same_kind && is_same_process && (names_event || is_any_publish)
-        }
-        Action::Outage => is_held && shares_outage(&fault.at, &request.interaction),
-        Action::Pause => is_held && has_same_server(&fault.at, &request.interaction),
-        Action::Outlast => {
-            is_same_kind && names_event && !is_held && progress.count_failure(&fault.id) == 1
-        }
-        Action::Join => {
-            let keeps_busy = is_same_kind && is_same_process && !is_held;
-            keeps_busy
-                && handover::is_rebalancing(context, request.process)
-                && progress.count_failure(&fault.id) <= PACED_REQUESTS
-        }
-        Action::NoResponse | Action::Timeout if is_same_kind && names_event => {
-            progress.note_abandoned(&fault.id);
-            false
-        }
-        _ => false,
-    }
-}
-
 /// A Pulsar client has one connection for each broker, so a held publish would also block an early
 /// ACK. That ACK does arrive if its topic is on another broker.
-fn drops_publishes(context: &UnitContext, fault: &InteractionFault) -> bool {
-    context.unit.broker == BrokerKind::Pulsar
+fn drops_publishes(broker: BrokerKind, fault: &InteractionFault) -> bool {
+    broker == BrokerKind::Pulsar
         && fault.action == Action::KillBefore
         && fault.at.operation == Operation::Publish
 }
 
-fn has_same_server(first: &Interaction, other: &Interaction) -> bool {
-    first.dependency == other.dependency && first.server == other.server
-}
-
-/// An endpoint fails as a whole. Other servers fail one operation, on every table or topic.
-fn shares_outage(first: &Interaction, other: &Interaction) -> bool {
-    has_same_server(first, other)
-        && match first.dependency {
-            Dependency::Http => first.object.is_empty() || first.object == other.object,
-            Dependency::Tcp => true,
-            Dependency::Broker | Dependency::Database => {
-                first.worker == other.worker && first.operation == other.operation
-            }
-        }
-}
-
-fn start(context: &Arc<UnitContext>, fault: &InteractionFault, request: &Request<'_>) {
-    let process = request.process.clone();
+/// A fault that names a frame goes on in `frames::on_applied`, and an `http` fault in `calls`.
+fn start(context: &Arc<UnitContext>, fault: &FaultSpec, process: &Process, view: View<'_>) {
+    let id = fault.id();
+    if matches!(fault, FaultSpec::Http(_)) {
+        context.recorder.record(Event::Intercepted { fault: id.to_owned() });
+    }
     // The process may exit in reaction to the fault, so its sockets are sampled now.
-    context.record_sockets(&fault.id);
-    context.progress().note_affected_process(&fault.id, &process);
-    let injection = Injection::new(&fault.id, context.as_ref());
-    let event = fault.event.map(event_id).or_else(|| request.events.first().cloned());
-    injection.record(FaultStage::Triggered { process: Some(process.clone()), point: None, event });
-    injection.record(receipt(fault, request));
-
-    if duration_of(fault) > BACKGROUND_WORK {
+    if !context.progress().is_fault_finished(id) {
+        context.record_sockets(id);
+    }
+    context.progress().note_affected_process(id, process);
+    let (FaultSpec::Interaction(spec), View::Operation(request)) = (fault, view) else { return };
+    let injection = Injection::new(id, context.as_ref());
+    let event = spec.event.map(event_id).or_else(|| request.events.first().cloned());
+    injection.record_request(process, event);
+    injection.record(receipt(spec, request));
+    if duration_of(spec) > BACKGROUND_WORK {
         context.progress().supervisor.note_long_wait();
     }
+    run_injector(context, fault.clone(), process.clone(), Vec::new());
+}
 
-    let fault = fault.clone();
+/// Runs the rest of a fault in the background. `events` are those that it may probe.
+fn run_injector(
+    context: &Arc<UnitContext>,
+    fault: FaultSpec,
+    process: Process,
+    events: Vec<String>,
+) {
     context.spawn(|context| async move {
         context.wait_until_registered(&process).await;
-        let outcome = faults::interaction::inject(&fault, &process, context.as_ref()).await;
-        check_injection(&context, &fault.id, outcome);
-        later_events::publish_all(&context, &fault);
-        announce(&context, &fault.id);
-        context.progress().release_frame(&fault.id);
-        context.progress().note_fault_finished(&fault.id);
+        let outcome = match fault.as_interaction() {
+            Some(spec) => faults::interaction::inject(spec, &process, context.as_ref()).await,
+            None => fault.injector().after_frame(&process, &events, context.as_ref()).await,
+        };
+        check_injection(&context, fault.id(), outcome);
+        let is_disconnected = fault.frame_action().is_some_and(FrameAction::disconnects);
+        if let Some(proxies) = context.proxies().filter(|_| is_disconnected) {
+            proxies.close_connections(&process);
+        }
+        if let Some(spec) = fault.as_interaction() {
+            later_events::publish_all(&context, spec);
+            context.progress().release_frame(&spec.id);
+        }
+        finish(&context, fault.id());
     });
 }
 
@@ -260,19 +214,18 @@ fn receipt(fault: &InteractionFault, request: &Request<'_>) -> FaultStage {
     }
 }
 
-/// Counts a request that has failed or lost its response. The first one already has its receipt.
-fn note_failure(context: &UnitContext, fault: &InteractionFault, request: &Request<'_>) {
-    if (2..=RECORDED_FAILURES).contains(&context.progress().count_failure(&fault.id)) {
-        Injection::new(&fault.id, context).record(receipt(fault, request));
+/// Counts a request that has failed or lost its response, and returns how many have. The receipt of
+/// the first one is recorded with the trigger.
+fn count_failure(context: &UnitContext, fault: &str, receipt: FaultStage) -> u32 {
+    let failures = context.progress().count_failure(fault);
+    if (2..=RECORDED_FAILURES).contains(&failures) {
+        Injection::new(fault, context).record(receipt);
     }
+    failures
 }
 
 /// Returns when a request that the fault holds may go on.
-pub(in crate::run) async fn wait_for_release(
-    context: &UnitContext,
-    fault: &InteractionFault,
-    process: &Process,
-) {
+async fn wait_for_release(context: &UnitContext, fault: &InteractionFault, process: &Process) {
     let is_held = || context.progress().is_frame_held(&fault.id);
     if fault.action == Action::Outlast && !is_held() {
         return wait::sleep_until(Instant::now() + duration_of(fault)).await;
