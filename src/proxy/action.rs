@@ -11,7 +11,7 @@ use super::unit_connections::ConnectionControl;
 #[cfg(feature = "servers")]
 use crate::spec::frame::FrameAction;
 #[cfg(feature = "servers")]
-use crate::spec::interaction::Action;
+use crate::spec::interaction::{Action, Handling};
 use crate::wait;
 use crate::wire::catalog::Effect;
 use crate::wire::operation::InterceptedFrame;
@@ -101,25 +101,15 @@ impl ProxyAction {
         side: Side,
         error_response: Option<Self>,
     ) -> Self {
-        match action {
-            Action::Error | Action::LastingError | Action::Outage => {
-                error_response.unwrap_or(Self::SeverBefore)
-            }
-            Action::KillAfter if side == Side::OneWay => Self::PartAfter,
-            Action::KillAfter => Self::PartBefore,
-            Action::LoseResponse | Action::Timeout if side == Side::OneWay => Self::SeverAfter,
-            Action::LoseResponse => Self::SeverBefore,
-            Action::Delay
-            | Action::Pause
-            | Action::Outlast
-            | Action::Terminate
-            | Action::Join
-            | Action::Evict
-            | Action::TakeOver => Self::Pause,
-            Action::KillBefore | Action::ColdStart | Action::NoResponse | Action::Timeout => {
-                Self::HoldAndSever
-            }
-            Action::DeliverLate => Self::DeliverLate,
+        match (action.handling(), side) {
+            (Handling::Fail, _) => error_response.unwrap_or(Self::SeverBefore),
+            (Handling::Disconnect, Side::OneWay) => Self::PartAfter,
+            (Handling::Disconnect, _) => Self::PartBefore,
+            (Handling::DropResponse | Handling::HoldResponse, Side::OneWay) => Self::SeverAfter,
+            (Handling::DropResponse, _) => Self::SeverBefore,
+            (Handling::HoldThenApply, _) => Self::Pause,
+            (Handling::HoldThenDiscard | Handling::HoldResponse, _) => Self::HoldAndSever,
+            (Handling::DeliverLate, _) => Self::DeliverLate,
         }
     }
 

@@ -160,6 +160,21 @@ pub(crate) enum Action {
     Evict,
 }
 
+/// What an action does with the request itself. The proxy, the endpoints and the receipts follow
+/// from this, so that they need not list the actions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Handling {
+    Fail,
+    HoldThenApply,
+    HoldThenDiscard,
+    /// The client loses its connection, and the server gets the request after the hold.
+    DeliverLate,
+    DropResponse,
+    HoldResponse,
+    /// The request is applied, and the process then loses all of its servers.
+    Disconnect,
+}
+
 /// How a request fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
@@ -273,7 +288,7 @@ impl InteractionFault {
             Some(_) => "is refused",
             None if self.action.acts_on_response() => "is applied but gets no response",
             None if self.action.completes_request() => "is held back",
-            None if self.action == Action::DeliverLate => "is held back and loses its connection",
+            None if self.action.applies_after_hold() => "is held back and loses its connection",
             None => "is not forwarded",
         };
         text.to_owned()
@@ -342,6 +357,19 @@ impl Action {
         Self::DeliverLate,
     ];
 
+    pub(crate) fn handling(self) -> Handling {
+        match self {
+            Self::Error | Self::LastingError | Self::Outage => Handling::Fail,
+            Self::Delay | Self::Pause | Self::Outlast => Handling::HoldThenApply,
+            Self::Terminate | Self::Join | Self::TakeOver | Self::Evict => Handling::HoldThenApply,
+            Self::KillBefore | Self::ColdStart | Self::NoResponse => Handling::HoldThenDiscard,
+            Self::DeliverLate => Handling::DeliverLate,
+            Self::LoseResponse => Handling::DropResponse,
+            Self::Timeout => Handling::HoldResponse,
+            Self::KillAfter => Handling::Disconnect,
+        }
+    }
+
     pub(crate) fn needs_duration(self) -> bool {
         self.keeps_failing()
             || matches!(self, Self::Delay | Self::NoResponse | Self::Timeout | Self::DeliverLate)
@@ -363,7 +391,7 @@ impl Action {
     }
 
     pub(crate) fn fails_request(self) -> bool {
-        self == Self::Error || self.keeps_failing()
+        self.handling() == Handling::Fail
     }
 
     pub(crate) fn keeps_failing(self) -> bool {
@@ -372,24 +400,23 @@ impl Action {
 
     /// Whether it begins only when the server has applied the request.
     pub(crate) fn acts_on_response(self) -> bool {
-        matches!(self, Self::KillAfter | Self::LoseResponse | Self::Timeout)
+        let handling = self.handling();
+        matches!(handling, Handling::Disconnect | Handling::DropResponse | Handling::HoldResponse)
     }
 
     /// Whether the request is only late, and then gets its usual response.
     pub(crate) fn completes_request(self) -> bool {
-        matches!(self, Self::Delay | Self::Pause | Self::Outlast)
-            || matches!(self, Self::Terminate | Self::Join | Self::TakeOver | Self::Evict)
+        self.handling() == Handling::HoldThenApply
     }
 
     /// Whether the server gets the request when the fault releases it.
     pub(crate) fn applies_after_hold(self) -> bool {
-        self.completes_request() || self == Self::DeliverLate
+        matches!(self.handling(), Handling::HoldThenApply | Handling::DeliverLate)
     }
 
     /// Whether the request or its response waits until the fault releases it.
     pub(crate) fn holds_request(self) -> bool {
-        self.applies_after_hold()
-            || matches!(self, Self::KillBefore | Self::ColdStart | Self::NoResponse | Self::Timeout)
+        !matches!(self.handling(), Handling::Fail | Handling::DropResponse | Handling::Disconnect)
     }
 }
 

@@ -307,7 +307,7 @@ impl Coverage<'_> {
             id,
             name,
             interaction: interaction_label(&step.interaction, step.nth) + &setting,
-            action: action_label(&fault).to_owned(),
+            action: action_label(&fault),
             coverage,
             detail,
         }

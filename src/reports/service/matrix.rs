@@ -6,6 +6,7 @@ use super::facts::{Combination, Coverage};
 use super::result::{MatrixEntry, ServiceResult};
 use super::{ServiceRun, scenario_id};
 use crate::names::interaction::Interaction;
+use crate::names::serialized_name;
 use crate::spec::FaultSpec;
 use crate::spec::interaction::{Action, InteractionFault, RequestError};
 use crate::spec::outage::Interruption;
@@ -39,7 +40,7 @@ impl ServiceRun<'_> {
             name: id.to_owned(),
             id: id.to_owned(),
             interaction: interaction_label(&fault.at, fault.nth.unwrap_or(1)),
-            action: action_label(fault).to_owned(),
+            action: action_label(fault),
             coverage: Coverage::Runs,
             detail: String::new(),
         };
@@ -54,14 +55,13 @@ pub(crate) fn interaction_label(interaction: &Interaction, nth: u32) -> String {
 }
 
 /// The column of the matrix.
-pub(crate) fn action_label(fault: &InteractionFault) -> &'static str {
-    match (fault.action, fault.error) {
+pub(crate) fn action_label(fault: &InteractionFault) -> String {
+    let label = match (fault.action, fault.error) {
         (Action::KillBefore, _) => "killed before",
         (Action::KillAfter, _) => "killed after",
         (Action::Error, Some(RequestError::Disconnect)) => "disconnected",
         (Action::Error, Some(RequestError::Sql(SqlError::StatementTimeout))) => "cancelled",
         (Action::Error, Some(RequestError::RateLimit)) => "rate limited",
-        (Action::Error, _) => "error",
         (Action::LastingError, Some(RequestError::Unauthorized)) => "unauthorized",
         (Action::LastingError, Some(RequestError::Forbidden)) => "forbidden",
         (Action::LastingError, Some(RequestError::NotFound)) => "not found",
@@ -73,19 +73,17 @@ pub(crate) fn action_label(fault: &InteractionFault) -> &'static str {
             Some(Interruption::Rebalance) => "failing, then rebalance",
         },
         (Action::Outage, Some(RequestError::Disconnect)) => "unreachable",
-        (Action::Outage, _) => "outage",
         (Action::LoseResponse, _) => "response lost",
         (Action::Delay, _) => "slow",
-        (Action::NoResponse, _) => "no response",
-        (Action::Timeout, _) => "timeout",
         (Action::Terminate, _) => "SIGTERM",
         (Action::Join | Action::Evict, _) => "rebalance",
         (Action::TakeOver, _) => "takeover",
         (Action::DeliverLate, _) => "applied late",
         (Action::Pause, _) => "server paused",
         (Action::Outlast, _) => "outlasts timeout",
-        (Action::ColdStart, _) => "cold start",
-    }
+        (action, _) => return serialized_name(&action).replace('_', " "),
+    };
+    label.to_owned()
 }
 
 impl ServiceResult {

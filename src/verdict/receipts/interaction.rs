@@ -52,24 +52,16 @@ fn confirm_consequence(
         return Err(String::from("the fault did not end"));
     }
     let consequence = match spec.action {
-        Action::Error | Action::LoseResponse => return Ok(None),
-        Action::LastingError | Action::Outage => confirm_outage(spec, stages),
+        action if action.keeps_failing() => confirm_outage(spec, stages),
+        action if !action.holds_request() && !action.ends_process() => return Ok(None),
         _ if own_exit.is_some() => return Ok(own_exit),
         Action::KillBefore | Action::KillAfter => confirm_kill(spec, stages, history),
-        Action::ColdStart => {
-            let killed = kill::confirm_step(stages)?;
-            confirm_hold(spec.action, stages).map(|outage| format!("{killed}; {outage}"))
-        }
         Action::Terminate => terminate::confirm_step(stages),
-        Action::Delay
-        | Action::Pause
-        | Action::Outlast
-        | Action::DeliverLate
-        | Action::NoResponse
-        | Action::Timeout
-        | Action::Join
-        | Action::Evict
-        | Action::TakeOver => confirm_hold(spec.action, stages),
+        action if action.ends_process() => {
+            let killed = kill::confirm_step(stages)?;
+            confirm_hold(action, stages).map(|outage| format!("{killed}; {outage}"))
+        }
+        action => confirm_hold(action, stages),
     };
     consequence.map(Some)
 }
@@ -109,7 +101,7 @@ fn confirm_hold(action: Action, stages: &Stages<'_>) -> Receipt {
     let holds = stall::holds(stages);
     let hold = holds.first().ok_or("the hold did not end")?;
     // A client need not give up a request that gets no response.
-    if (action.applies_after_hold() || action == Action::ColdStart) && !hold.is_complete {
+    if !matches!(action, Action::NoResponse | Action::Timeout) && !hold.is_complete {
         return Err(hold.until.to_owned());
     }
     let forced = if action == Action::TakeOver { " and a forced handover" } else { "" };

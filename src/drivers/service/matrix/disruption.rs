@@ -1,4 +1,7 @@
 //! The two axes of the matrix that are the same for every service.
+//!
+//! To add a disruption, describe it here, list it in `ALL`, and say in `equivalence` where it runs
+//! by default. A new action also needs `spec::interaction` and `faults::interaction`.
 
 use crate::names::interaction::{Dependency, Interaction};
 use crate::spec::interaction::{Action, InteractionFault, RequestError};
@@ -158,5 +161,145 @@ impl Disruption {
             self,
             Self::Rebalance | Self::Takeover | Self::FailingThen(Interruption::Rebalance)
         )
+    }
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::KilledBefore => "killed-before",
+            Self::KilledAfter => "killed-after",
+            Self::Error => "error",
+            Self::Disconnected => "disconnected",
+            Self::Cancelled => "cancelled",
+            Self::RateLimited => "rate-limited",
+            Self::ResponseLost => "response-lost",
+            Self::Sigterm => "sigterm",
+            Self::KeepsFailing => "keeps-failing",
+            Self::Outage => "outage",
+            Self::Unreachable => "unreachable",
+            Self::Slow => "slow",
+            Self::NoResponse => "no-response",
+            Self::Timeout => "timeout",
+            Self::Rebalance => "rebalance",
+            Self::Takeover => "takeover",
+            Self::FailingThen(Interruption::Terminate) => "failing-then-sigterm",
+            Self::FailingThen(Interruption::Kill) => "failing-then-killed",
+            Self::FailingThen(Interruption::Rebalance) => "failing-then-rebalance",
+            Self::RetriesExhausted => "retries-exhausted",
+            Self::Unauthorized => "unauthorized",
+            Self::Forbidden => "forbidden",
+            Self::NotFound => "not-found",
+            Self::Outlasts => "outlasts",
+            Self::ColdStart => "cold-start",
+        }
+    }
+
+    /// The start of a scenario's title.
+    pub(super) fn title(self, fault: &InteractionFault) -> String {
+        let number = fault.nth.map(|nth| format!(" (number {nth})")).unwrap_or_default();
+        let request = format!("{}{number}", fault.at);
+        let seconds = fault.lasts.and_then(|time| time.to_millis(None)).unwrap_or(0) / 1000;
+        let server = match fault.at.dependency {
+            Dependency::Broker => "The broker",
+            Dependency::Database if !fault.at.is_with_store() => "The database",
+            Dependency::Database | Dependency::Tcp => fault.at.server.as_str(),
+            Dependency::Http => "The endpoint",
+        };
+        match self {
+            Self::KilledBefore => format!("Killed before {request}"),
+            Self::KilledAfter => format!("Killed after {request}"),
+            Self::Error => format!("One error at {request}"),
+            Self::Disconnected => format!("The connection is lost before {request}"),
+            Self::Cancelled if fault.at.is_with_store() => {
+                format!("A timeout error at {request}")
+            }
+            Self::Cancelled => format!("A statement timeout at {request}"),
+            Self::RateLimited => format!("Status 429 for {request}"),
+            Self::ResponseLost => format!("The response is lost after {request}"),
+            Self::Sigterm => format!("SIGTERM during {request}"),
+            Self::KeepsFailing => format!("One event fails for {seconds} s at {request}"),
+            Self::Outage if fault.at.dependency == Dependency::Database => {
+                format!("{server} is read-only for {seconds} s, from {request}")
+            }
+            Self::Outage => format!("Every event fails for {seconds} s, from {request}"),
+            Self::Unreachable => {
+                format!("{server} is unreachable for {seconds} s, from {request}")
+            }
+            Self::Slow => format!("A delay of {seconds} s at {request}"),
+            Self::NoResponse => format!("No response to {request} for {seconds} s"),
+            Self::Timeout => format!("No response for {seconds} s after {request} takes effect"),
+            Self::Rebalance => {
+                format!("A second instance joins during {request}, with work queued")
+            }
+            Self::Takeover => {
+                format!(
+                    "A handler outlasts the ACK timeout at {request}, and a second instance \
+                     takes over"
+                )
+            }
+            Self::RetriesExhausted => {
+                format!("One event fails at {request} until the service exits, or for {seconds} s")
+            }
+            Self::Forbidden if fault.refuses_fetches() => {
+                format!("The broker refuses fetches for {seconds} s")
+            }
+            Self::Unauthorized | Self::Forbidden | Self::NotFound => {
+                format!("One event {} for {seconds} s at {request}", fault.describe_handling())
+            }
+            Self::Outlasts => {
+                format!("Each attempt at {request} takes {seconds} s, beyond the group's timeout")
+            }
+            Self::ColdStart => {
+                format!("{server} is unreachable for {seconds} s while the service starts again")
+            }
+            Self::FailingThen(interruption) => {
+                let start = match interruption {
+                    Interruption::Terminate => "SIGTERM",
+                    Interruption::Kill => "Killed",
+                    Interruption::Rebalance => "A second instance joins",
+                };
+                format!("{start} while {request} keeps failing")
+            }
+        }
+    }
+
+    /// What happens to the request, for `ackproof explain`.
+    pub(super) fn explanation(self) -> &'static str {
+        match self {
+            Self::KilledBefore => "It hangs without any effect, and the process gets SIGKILL.",
+            Self::KilledAfter => "It takes effect, and SIGKILL replaces the response.",
+            Self::Error => "It fails once, as with a deadlock, status 503 or a broker's refusal.",
+            Self::Disconnected => "Its connection closes before it takes effect.",
+            Self::Cancelled => "It fails once with a statement timeout.",
+            Self::RateLimited => "It gets status 429 once.",
+            Self::ResponseLost => "It takes effect, but its connection closes without a response.",
+            Self::Sigterm => "The process gets SIGTERM while it waits for the response.",
+            Self::KeepsFailing => "It fails for one event, for --outage seconds.",
+            Self::Outage => {
+                "It fails for all events, for --outage seconds. A database is read-only."
+            }
+            Self::Unreachable => "Its server refuses connections for --outage seconds.",
+            Self::Slow => "It is delayed, while other work goes on.",
+            Self::NoResponse => "It has no effect, and gets no response for --outage seconds.",
+            Self::Timeout => "It takes effect, but gets no response for --outage seconds.",
+            Self::Rebalance => "A second instance joins, while the first has queued work.",
+            Self::Takeover => "It waits until a second instance has received the same event.",
+            Self::RetriesExhausted => {
+                "It fails for one event for 45 s, or until the process exits."
+            }
+            Self::Unauthorized => "It gets status 401 for one event, for --outage seconds.",
+            Self::Forbidden => {
+                "It is refused for --outage seconds: with status 403, or for lack of a permission."
+            }
+            Self::NotFound => "It gets status 404 for one event, for --outage seconds.",
+            Self::Outlasts => "It takes longer than the timeout of the group, in two attempts.",
+            Self::ColdStart => "The process gets SIGKILL, and starts while this server is down.",
+            Self::FailingThen(interruption) => match interruption {
+                Interruption::Terminate => {
+                    "It keeps failing for one event, and then SIGTERM arrives."
+                }
+                Interruption::Kill => "It keeps failing for one event, and then SIGKILL arrives.",
+                Interruption::Rebalance => "It keeps failing for one event, and an instance joins.",
+            },
+        }
     }
 }

@@ -208,7 +208,7 @@ fn request_and_fault(
 ) -> Explanation {
     request
         .extend(number.map(|number| format!(" It is number {number} of its kind for the event.")));
-    vec![("request", request), ("fault", describe_fault(disruption).to_owned())]
+    vec![("request", request), ("fault", disruption.explanation().to_owned())]
 }
 
 /// The words of `name` after these first ones.
@@ -274,46 +274,6 @@ fn describe_request(operation: Operation, object: &str) -> String {
         Some((name, method)) => format!("{kind} ({}) {relation} `{name}`.", method.to_uppercase()),
         None if object.is_empty() => format!("{kind}."),
         None => format!("{kind} {relation} `{object}`."),
-    }
-}
-
-fn describe_fault(disruption: Disruption) -> &'static str {
-    match disruption {
-        Disruption::KilledBefore => "It hangs without any effect, and the process gets SIGKILL.",
-        Disruption::KilledAfter => "It takes effect, and SIGKILL replaces the response.",
-        Disruption::Error => "It fails once, as with a deadlock, status 503 or a broker's refusal.",
-        Disruption::Disconnected => "Its connection closes before it takes effect.",
-        Disruption::Cancelled => "It fails once with a statement timeout.",
-        Disruption::RateLimited => "It gets status 429 once.",
-        Disruption::ResponseLost => {
-            "It takes effect, but its connection closes without a response."
-        }
-        Disruption::Sigterm => "The process gets SIGTERM while it waits for the response.",
-        Disruption::KeepsFailing => "It fails for one event, for --outage seconds.",
-        Disruption::Outage => {
-            "It fails for all events, for --outage seconds. A database is read-only."
-        }
-        Disruption::Unreachable => "Its server refuses connections for --outage seconds.",
-        Disruption::Slow => "It is delayed, while other work goes on.",
-        Disruption::NoResponse => "It has no effect, and gets no response for --outage seconds.",
-        Disruption::Timeout => "It takes effect, but gets no response for --outage seconds.",
-        Disruption::Rebalance => "A second instance joins, while the first has queued work.",
-        Disruption::Takeover => "It waits until a second instance has received the same event.",
-        Disruption::RetriesExhausted => {
-            "It fails for one event for 45 s, or until the process exits."
-        }
-        Disruption::Unauthorized => "It gets status 401 for one event, for --outage seconds.",
-        Disruption::Forbidden => {
-            "It is refused for --outage seconds: with status 403, or for lack of a permission."
-        }
-        Disruption::NotFound => "It gets status 404 for one event, for --outage seconds.",
-        Disruption::Outlasts => "It takes longer than the timeout of the group, in two attempts.",
-        Disruption::ColdStart => "The process gets SIGKILL, and starts while this server is down.",
-        Disruption::FailingThen(interruption) => match interruption {
-            Interruption::Terminate => "It keeps failing for one event, and then SIGTERM arrives.",
-            Interruption::Kill => "It keeps failing for one event, and then SIGKILL arrives.",
-            Interruption::Rebalance => "It keeps failing for one event, and an instance joins.",
-        },
     }
 }
 

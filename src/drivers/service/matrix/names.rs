@@ -11,7 +11,6 @@ use crate::drivers::service::scenarios::interrupted::{EVICTED, KILLED_AGAIN, RET
 use crate::drivers::service::scenarios::overlaps::OVERLAP_PREFIX;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::spec::interaction::InteractionFault;
-use crate::spec::outage::Interruption;
 use crate::wire::postgres::fallback::READ_COMMANDS;
 
 pub(in crate::drivers::service) const POISON_PREFIX: &str = "dlq-";
@@ -86,38 +85,6 @@ pub(in crate::drivers::service) fn is_possible(selector: &str, service: &Service
             .iter()
             .any(|role| stems.iter().any(|stem| overlaps(selector, &format!("{role}{stem}"))))
     })
-}
-
-impl Disruption {
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::KilledBefore => "killed-before",
-            Self::KilledAfter => "killed-after",
-            Self::Error => "error",
-            Self::Disconnected => "disconnected",
-            Self::Cancelled => "cancelled",
-            Self::RateLimited => "rate-limited",
-            Self::ResponseLost => "response-lost",
-            Self::Sigterm => "sigterm",
-            Self::KeepsFailing => "keeps-failing",
-            Self::Outage => "outage",
-            Self::Unreachable => "unreachable",
-            Self::Slow => "slow",
-            Self::NoResponse => "no-response",
-            Self::Timeout => "timeout",
-            Self::Rebalance => "rebalance",
-            Self::Takeover => "takeover",
-            Self::FailingThen(Interruption::Terminate) => "failing-then-sigterm",
-            Self::FailingThen(Interruption::Kill) => "failing-then-killed",
-            Self::FailingThen(Interruption::Rebalance) => "failing-then-rebalance",
-            Self::RetriesExhausted => "retries-exhausted",
-            Self::Unauthorized => "unauthorized",
-            Self::Forbidden => "forbidden",
-            Self::NotFound => "not-found",
-            Self::Outlasts => "outlasts",
-            Self::ColdStart => "cold-start",
-        }
-    }
 }
 
 impl Position {
@@ -237,77 +204,10 @@ impl Matrix<'_> {
             _ if self.is_only_service() => String::new(),
             _ => format!(" ({})", self.flow.worker),
         };
-        format!("{}{position}{role}", describe(combination.disruption, fault))
+        format!("{}{position}{role}", combination.disruption.title(fault))
     }
 }
 
 fn join_words(parts: &[&str]) -> String {
     join(parts)
-}
-
-fn describe(disruption: Disruption, fault: &InteractionFault) -> String {
-    let number = fault.nth.map(|nth| format!(" (number {nth})")).unwrap_or_default();
-    let request = format!("{}{number}", fault.at);
-    let seconds = fault.lasts.and_then(|time| time.to_millis(None)).unwrap_or(0) / 1000;
-    let server = match fault.at.dependency {
-        Dependency::Broker => "The broker",
-        Dependency::Database if !fault.at.is_with_store() => "The database",
-        Dependency::Database | Dependency::Tcp => fault.at.server.as_str(),
-        Dependency::Http => "The endpoint",
-    };
-    match disruption {
-        Disruption::KilledBefore => format!("Killed before {request}"),
-        Disruption::KilledAfter => format!("Killed after {request}"),
-        Disruption::Error => format!("One error at {request}"),
-        Disruption::Disconnected => format!("The connection is lost before {request}"),
-        Disruption::Cancelled if fault.at.is_with_store() => {
-            format!("A timeout error at {request}")
-        }
-        Disruption::Cancelled => format!("A statement timeout at {request}"),
-        Disruption::RateLimited => format!("Status 429 for {request}"),
-        Disruption::ResponseLost => format!("The response is lost after {request}"),
-        Disruption::Sigterm => format!("SIGTERM during {request}"),
-        Disruption::KeepsFailing => format!("One event fails for {seconds} s at {request}"),
-        Disruption::Outage if fault.at.dependency == Dependency::Database => {
-            format!("{server} is read-only for {seconds} s, from {request}")
-        }
-        Disruption::Outage => format!("Every event fails for {seconds} s, from {request}"),
-        Disruption::Unreachable => {
-            format!("{server} is unreachable for {seconds} s, from {request}")
-        }
-        Disruption::Slow => format!("A delay of {seconds} s at {request}"),
-        Disruption::NoResponse => format!("No response to {request} for {seconds} s"),
-        Disruption::Timeout => format!("No response for {seconds} s after {request} takes effect"),
-        Disruption::Rebalance => {
-            format!("A second instance joins during {request}, with work queued")
-        }
-        Disruption::Takeover => {
-            format!(
-                "A handler outlasts the ACK timeout at {request}, and a second instance takes over"
-            )
-        }
-        Disruption::RetriesExhausted => {
-            format!("One event fails at {request} until the service exits, or for {seconds} s")
-        }
-        Disruption::Forbidden if fault.refuses_fetches() => {
-            format!("The broker refuses fetches for {seconds} s")
-        }
-        Disruption::Unauthorized | Disruption::Forbidden | Disruption::NotFound => {
-            format!("One event {} for {seconds} s at {request}", fault.describe_handling())
-        }
-        Disruption::Outlasts => {
-            format!("Each attempt at {request} takes {seconds} s, beyond the group's timeout")
-        }
-        Disruption::ColdStart => {
-            format!("{server} is unreachable for {seconds} s while the service starts again")
-        }
-        Disruption::FailingThen(interruption) => {
-            let start = match interruption {
-                Interruption::Terminate => "SIGTERM",
-                Interruption::Kill => "Killed",
-                Interruption::Rebalance => "A second instance joins",
-            };
-            format!("{start} while {request} keeps failing")
-        }
-    }
 }

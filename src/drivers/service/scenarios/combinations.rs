@@ -272,7 +272,6 @@ impl Builder<'_> {
             (Disruption::Slow, _) if position == Position::Backlog => MEDIUM_HOLD_MS,
             (Disruption::FailingThen(_), _) => MEDIUM_HOLD_MS,
             (Disruption::RetriesExhausted, _) => outage_ms.max(EXHAUSTING_MS),
-            (Disruption::ColdStart, _) => outage_ms,
             (Disruption::Outlasts, _) => {
                 u64::from(behaviour.testable_timeout_ms(service)?) + BEYOND_TIMEOUT_MS
             }
@@ -281,7 +280,7 @@ impl Builder<'_> {
                 Dependency::Http if denies_silence => outage_ms.max(DENIED_SILENCE_MS),
                 _ => outage_ms,
             },
-            _ if disruption.action().keeps_failing() => outage_ms,
+            _ if disruption.action().needs_duration() => outage_ms,
             _ => return None,
         })
     }

@@ -12,7 +12,7 @@ use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::run::context::UnitContext;
 use crate::run::triggers::{check_injection, finish};
 use crate::spec::FaultSpec;
-use crate::spec::interaction::{Action, InteractionFault, RequestError};
+use crate::spec::interaction::{Handling, InteractionFault, RequestError};
 use crate::wire::operation::Side;
 
 /// Handles the call if a fault applies to it, and otherwise returns it.
@@ -59,7 +59,7 @@ async fn disrupt(
     request: &Request<'_>,
     mut call: Call,
 ) -> Result<(), EnvError> {
-    if fault.action == Action::DeliverLate {
+    if fault.action.handling() == Handling::DeliverLate {
         call.hang_up();
         wait_for_release(context, fault, request.process).await;
         call.apply().await?;
@@ -73,7 +73,7 @@ async fn disrupt(
         count_failure(context, &fault.id, receipt(fault, request));
     }
     // After a kill, the process must not get to react to the closed connection.
-    if fault.action.holds_request() || fault.action == Action::KillAfter {
+    if fault.action.holds_request() || fault.action.handling() == Handling::Disconnect {
         hold(context, fault, request.process, &mut call).await;
     }
     match fault.request_error().and_then(RequestError::http_status) {

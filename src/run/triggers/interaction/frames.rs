@@ -25,7 +25,7 @@ use crate::run::{subjects, workload};
 use crate::spec::FaultSpec;
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::frame::{FrameAction, FrameSelector};
-use crate::spec::interaction::{Action, InteractionFault, RequestError};
+use crate::spec::interaction::{Handling, InteractionFault, RequestError};
 use crate::wire::operation::{FrameOperation, Meaning, Side};
 use crate::wire::{self, Frame, refusal};
 
@@ -51,7 +51,7 @@ fn needs_every_frame(fault: &FaultSpec) -> bool {
 /// Whether the fault separates the process from all of its servers, so that it seems to crash.
 fn disconnects(fault: &FaultSpec) -> bool {
     fault.frame_action().is_some_and(FrameAction::disconnects)
-        || fault.as_interaction().is_some_and(|spec| spec.action == Action::KillAfter)
+        || fault.as_interaction().is_some_and(|spec| spec.action.handling() == Handling::Disconnect)
 }
 
 /// Returns the proxy's action if a fault applies to this frame of the broker or of PostgreSQL.
@@ -274,7 +274,7 @@ fn after_operation(
     if copies > 0 && !fault.at.is_with_store() {
         subjects::of_process(context, process).observe_frame(process, frame);
     }
-    if fault.action == Action::DeliverLate && copies > 0 {
+    if fault.action.handling() == Handling::DeliverLate && copies > 0 {
         context.progress().count_failure(&fault.id);
     }
     if fault.action.holds_request() {
