@@ -1,6 +1,7 @@
 //! Confirms that an administrative action took effect.
 
-use super::{Receipt, Stages};
+use super::Unconfirmed::Failed;
+use super::{Receipt, Stages, Unconfirmed};
 use crate::evidence::event::FaultStage;
 use crate::names::serialized_name;
 use crate::spec::admin::AdminSpec;
@@ -8,17 +9,22 @@ use crate::spec::admin::AdminSpec;
 pub(super) fn confirm(spec: &AdminSpec, stages: &Stages<'_>) -> Receipt {
     let action = serialized_name(&spec.action);
     match find_action(stages) {
-        None => Err(format!("{action} was never run")),
-        Some((_, response, false)) => Err(format!("{action} had no effect: {response}")),
+        None => Err(missing!("{action} was never run")),
+        Some((_, response, false)) => Err(Failed(format!("{action} had no effect: {response}"))),
         Some((_, response, true)) => Ok(format!("{action} took effect: {response}")),
     }
 }
 
 pub(super) fn confirm_republish(stages: &Stages<'_>) -> Receipt {
+    let outcome = outcome(stages)?;
+    Ok(outcome.ok_or("the services did not finish, so nothing was published again")?)
+}
+
+/// The response to the recorded action, if there is one. Fails if it had no effect.
+pub(super) fn outcome(stages: &Stages<'_>) -> Result<Option<String>, Unconfirmed> {
     match find_action(stages) {
-        None => Err(String::from("the services did not finish, so nothing was published again")),
-        Some((_, reason, false)) => Err(reason.to_owned()),
-        Some((_, outcome, true)) => Ok(outcome.to_owned()),
+        Some((_, reason, false)) => Err(Failed(reason.to_owned())),
+        action => Ok(action.map(|(_, response, _)| response.to_owned())),
     }
 }
 

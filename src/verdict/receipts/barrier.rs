@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::trigger::{self, FiredTrigger};
-use super::{Receipt, Stages};
+use super::{Receipt, Stages, Unconfirmed};
 use crate::checks::format_count;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
@@ -20,27 +20,27 @@ pub(super) fn confirm(spec: &BarrierSpec, stages: &Stages<'_>, history: &History
     let Some((release_seq, FaultStage::Gathered { held, waiting, wanted, held_us, complete, .. })) =
         gathered.copied()
     else {
-        return Err(format!("no barrier formed at {point} for {event}"));
+        return Err(missing!("no barrier formed at {point} for {event}"));
     };
     let held_ms = held_us / 1000;
     let arrived: BTreeSet<&Process> = held.iter().chain(waiting).collect();
     let arrived_names = join_names(&arrived);
     if !complete || arrived.len() < 2 || arrived.len() < *wanted as usize {
         let shortfall = format!("{} of {wanted} reached {point} with {event}", arrived.len());
-        return Err(format!("{shortfall} in {held_ms} ms: {arrived_names}"));
+        return Err(mismatch!("{shortfall} in {held_ms} ms: {arrived_names}"));
     }
     for process in &arrived {
         if !workers.iter().any(|worker| process.belongs_to(worker)) {
             let names = workers.join(", ");
-            return Err(format!("{process} is not one of the barrier's workers: {names}"));
+            return Err(mismatch!("{process} is not one of the barrier's workers: {names}"));
         }
     }
     let barrier = Barrier { spec, fired, release_seq, history };
     if let Some(process) = held.iter().find(|process| !barrier.was_held(process)) {
-        return Err(format!("{process} was not held at {point} with {event}"));
+        return Err(mismatch!("{process} was not held at {point} with {event}"));
     }
     if let Some(process) = waiting.iter().find(|process| !barrier.was_blocked(process, held)) {
-        return Err(format!("the database did not show {process} blocked by a held process"));
+        return Err(mismatch!("the database did not show {process} blocked by a held process"));
     }
     barrier.check_effects()?;
     let state = if waiting.is_empty() {
@@ -94,7 +94,7 @@ impl<'a> Barrier<'a> {
     }
 
     /// The last probe before the release must show an effect exactly if the commit is past.
-    fn check_effects(&self) -> Result<(), String> {
+    fn check_effects(&self) -> Result<(), Unconfirmed> {
         let event_id = self.fired.event;
         let last_probe = self.events_while_closed().rev().find_map(|event| match event {
             Event::Probe(probe) if probe.fault == self.spec.id && probe.event == event_id => {
@@ -103,7 +103,7 @@ impl<'a> Barrier<'a> {
             _ => None,
         });
         let Some(probe) = last_probe else {
-            return Err(format!("the state of {event_id} was not read during the barrier"));
+            return Err(missing!("the state of {event_id} was not read during the barrier"));
         };
         let is_before_commit = matches!(
             self.spec.when.point,
@@ -111,10 +111,10 @@ impl<'a> Barrier<'a> {
         );
         if is_before_commit && probe.effects > 0 {
             let effects = format_count(probe.effects, "effect");
-            return Err(format!("the database already had {effects} for {event_id}"));
+            return Err(mismatch!("the database already had {effects} for {event_id}"));
         }
         if !is_before_commit && probe.effects == 0 {
-            return Err(format!("the database had no effect for {event_id}"));
+            return Err(mismatch!("the database had no effect for {event_id}"));
         }
         Ok(())
     }

@@ -3,9 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{
-    NO_EFFECT, Receipt, Stages, admin, cut, frame, freeze, http, kill, restart, stall, terminate,
-};
+use super::Unconfirmed::{Failed, NoEffect};
+use super::{Receipt, Stages, admin, cut, frame, freeze, http, kill, restart, stall, terminate};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage};
 use crate::names::serialized_name;
@@ -33,7 +32,7 @@ pub(super) fn step_reports(spec: &ChaosSpec, history: &History) -> Vec<FaultRepo
             trigger: describe_trigger(step),
             target: target(spec, step),
             landed: receipt.is_ok(),
-            receipt: receipt.unwrap_or_else(|reason| reason),
+            receipt: receipt.unwrap_or_else(|reason| reason.to_string()),
             healed,
         });
     }
@@ -62,7 +61,7 @@ fn target(spec: &ChaosSpec, step: &Step) -> String {
 
 fn confirm_step(step: &Step, stages: &Stages<'_>) -> Receipt {
     let [(_, FaultStage::Triggered { .. }), after_trigger @ ..] = stages else {
-        return Err(String::from("not injected: no trigger or free target before the work ended"));
+        return Err(missing!("not injected: no trigger or free target before the work ended"));
     };
     if step.at.is_none() {
         return confirm_fault(step, after_trigger);
@@ -70,7 +69,7 @@ fn confirm_step(step: &Step, stages: &Stages<'_>) -> Receipt {
     let [(_, FaultStage::FrameStruck { process, frame, events, .. }), after_frame @ ..] =
         after_trigger
     else {
-        return Err(String::from("its frame was not recorded"));
+        return Err(missing!("its frame was not recorded"));
     };
     let receipt = confirm_fault(step, after_frame)?;
     let for_event = events.first().map(|event| format!(" for {event}")).unwrap_or_default();
@@ -81,7 +80,7 @@ fn confirm_fault(step: &Step, stages: &Stages<'_>) -> Receipt {
     // A step of any kind that could not be injected records that as a failed action.
     let action = admin::find_action(stages);
     if let Some((name, response, false)) = action {
-        return Err(format!("{name}: {response}"));
+        return Err(Failed(format!("{name}: {response}")));
     }
     match step.fault {
         StepKind::Kill => kill::confirm_step(stages),
@@ -89,26 +88,26 @@ fn confirm_fault(step: &Step, stages: &Stages<'_>) -> Receipt {
         StepKind::Freeze => freeze::confirm_step(stages),
         StepKind::Stall | StepKind::DropFrame | StepKind::DelayFrame => stall::confirm_step(stages),
         StepKind::Cut | StepKind::Outage => cut::confirm_step(step, stages),
-        StepKind::Http => http::confirm_action(step.action.ok_or(NO_EFFECT)?, step.lasts, stages),
+        StepKind::Http => http::confirm_action(step.action.ok_or(NoEffect)?, step.lasts, stages),
         StepKind::Duplicate => confirm_duplicate(stages),
         StepKind::BrokerRestart | StepKind::DatabaseRestart => restart::confirm_step(step, stages),
         StepKind::LeaderLoss => {
             let outage = restart::confirm_step(step, stages)?;
-            let (_, election, _) = action.ok_or(NO_EFFECT)?;
+            let (_, election, _) = action.ok_or(NoEffect)?;
             Ok(format!("{outage}; {election}"))
         }
         StepKind::ScaleUp | StepKind::Unload | StepKind::Partition => {
-            let (name, response, _) = action.ok_or(NO_EFFECT)?;
+            let (name, response, _) = action.ok_or(NoEffect)?;
             Ok(format!("{name}: {response}"))
         }
         kind if kind.fails_request() => frame::confirm_step(step, stages),
-        _ => Err(String::from(NO_EFFECT)),
+        _ => Err(NoEffect),
     }
 }
 
 fn confirm_duplicate(stages: &Stages<'_>) -> Receipt {
     let Some((_, FaultStage::Republished { event, position })) = stages.first() else {
-        return Err(String::from(NO_EFFECT));
+        return Err(NoEffect);
     };
     let place = position.as_ref().map(|position| format!(" at {position}")).unwrap_or_default();
     Ok(format!("the broker acknowledged a second copy of {event}{place}"))

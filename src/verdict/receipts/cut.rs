@@ -1,6 +1,6 @@
 //! Confirms that a network fault affected at least one connection.
 
-use super::{Receipt, Stages, trigger};
+use super::{Receipt, Stages, Unconfirmed, trigger};
 use crate::checks::format_count;
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
@@ -22,7 +22,7 @@ pub(super) fn confirm(spec: &CutSpec, stages: &Stages<'_>, history: &History) ->
             let occasion = trigger::in_phase(phase, stages)?;
             let start_seq = stages.first().map_or(0, |(seq, _)| *seq);
             if !trigger::had_work_left(start_seq, stages, history) {
-                return Err(String::from("the running workers had finished before the fault"));
+                return Err(mismatch!("the running workers had finished before the fault"));
             }
             occasion
         }
@@ -54,7 +54,7 @@ fn confirm_disruption(
     how: NetworkFault,
     occasion: &str,
     stages: &Stages<'_>,
-) -> Result<Disruption, String> {
+) -> Result<Disruption, Unconfirmed> {
     let server = serialized_name(&server);
     let disruption = stages.iter().find_map(|&(_, stage)| match (stage, how) {
         (&FaultStage::Slowed { connections, bytes, lasted_ms }, NetworkFault::Slow(pace)) => {
@@ -72,10 +72,10 @@ fn confirm_disruption(
         _ => None,
     });
     let Some(disruption) = disruption else {
-        return Err(format!("no network fault was injected on the proxy to the {server}"));
+        return Err(missing!("no network fault was injected on the proxy to the {server}"));
     };
     if disruption.connections == 0 {
-        return Err(format!("no connection to the {server} was affected while {occasion}"));
+        return Err(mismatch!("no connection to the {server} was affected while {occasion}"));
     }
     Ok(disruption)
 }

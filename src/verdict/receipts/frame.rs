@@ -1,7 +1,8 @@
 //! Confirms that the proxy applied a `frame` fault's action to the frame that the scenario names.
 
+use super::Unconfirmed::{Failed, NoEffect, NotTriggered};
 use super::kill::Kill;
-use super::{NO_EFFECT, Receipt, Stages, outage, service_kill, stall, terminate};
+use super::{Receipt, Stages, Unconfirmed, outage, service_kill, stall, terminate};
 use crate::checks::{format_count, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
@@ -29,20 +30,18 @@ pub(super) fn describe_trigger(spec: &FrameSpec) -> String {
 /// Also confirms what follows the action: a SIGTERM, a handover or a kill.
 pub(super) fn confirm(spec: &FrameSpec, stages: &Stages<'_>, history: &History) -> Receipt {
     let AffectedFrames { count, first } = affected_frames(spec, stages, history)?;
-    let unconfirmed = |reason: &str| Err(format!("{first}, but {reason}"));
+    let incomplete = |reason: Unconfirmed| reason.after(&first);
     if spec.action == FrameAction::Terminate {
-        return match terminate::confirm_at_frame(stages) {
-            Ok(shutdown) => Ok(format!("{first} (terminate); {shutdown}")),
-            Err(reason) => unconfirmed(&reason),
-        };
+        let shutdown = terminate::confirm_at_frame(stages).map_err(incomplete)?;
+        return Ok(format!("{first} (terminate); {shutdown}"));
     }
     if spec.action == FrameAction::HandOver {
         return match stall::holds(stages).first() {
             Some(hold) if hold.is_complete => {
                 Ok(format!("{first} after a forced handover: {}", hold.until))
             }
-            Some(hold) => unconfirmed(hold.until),
-            None => unconfirmed("no second instance was started"),
+            Some(hold) => Err(incomplete(Failed(hold.until.to_owned()))),
+            None => Err(incomplete("no second instance was started".into())),
         };
     }
     let action = spec.action.label();
@@ -50,19 +49,19 @@ pub(super) fn confirm(spec: &FrameSpec, stages: &Stages<'_>, history: &History) 
         return Ok(format!("{count} frames ({action}); the first: {first}"));
     }
     if spec.then.is_some() && Kill::find(stages).is_none() {
-        return unconfirmed("the worker was not killed");
+        return Err(incomplete("the worker was not killed".into()));
     }
     match service_kill::confirm(spec, stages, history) {
         None => Ok(format!("{first} ({action})")),
         Some(Ok(state)) => Ok(format!("{first} ({action}); {state}")),
-        Some(Err(reason)) => unconfirmed(&reason),
+        Some(Err(reason)) => Err(incomplete(reason)),
     }
 }
 
 /// Confirms a chaos step that fails a request.
 pub(super) fn confirm_step(step: &Step, stages: &Stages<'_>) -> Receipt {
     let Some((_, FaultStage::FrameStruck { process, frame, .. })) = stages.first() else {
-        return Err(String::from(NO_EFFECT));
+        return Err(NoEffect);
     };
     let error = step.frame_action().and_then(FrameAction::error_name);
     let error = error.ok_or("the step names no error")?;
@@ -86,7 +85,7 @@ pub(super) fn affected_frames(
     spec: &FrameSpec,
     stages: &Stages<'_>,
     history: &History,
-) -> Result<AffectedFrames, String> {
+) -> Result<AffectedFrames, Unconfirmed> {
     let expected_event = match spec.which {
         FrameSelector::Event(ordinal) => history.event_id_at(ordinal),
         _ => None,
@@ -101,39 +100,45 @@ pub(super) fn affected_frames(
         };
         if !process.belongs_to(&spec.worker) {
             let expected = &spec.worker;
-            return Err(format!("the fault affected a frame of {process}, expected {expected}"));
+            return Err(mismatch!("the fault affected a frame of {process}, expected {expected}"));
         }
         if !spec.frame.values().any(|name| kind_matches(frame, name)) {
-            return Err(format!("the fault affected {frame}, expected {}", describe_trigger(spec)));
+            return Err(mismatch!(
+                "the fault affected {frame}, expected {}",
+                describe_trigger(spec)
+            ));
         }
         if let Some(expected) = expected_event
             && !events.iter().any(|event| event == expected)
         {
-            return Err(format!("the affected {frame} is not for {expected}"));
+            return Err(mismatch!("the affected {frame} is not for {expected}"));
         }
         if !allowed_copies.contains(passed) {
             let times = format_count(u64::from(*passed), "time");
             let expected = allowed_copies.end();
-            return Err(format!("{frame} of {process} was forwarded {times}, expected {expected}"));
+            return Err(mismatch!(
+                "{frame} of {process} was forwarded {times}, expected {expected}"
+            ));
         }
         let was_killed_first = kill_seq.is_some_and(|kill_seq| kill_seq < seq);
         if spec.action.holds_until_kill() && !was_killed_first {
-            return Err(format!("{frame} of {process} was not held until the worker was killed"));
+            return Err(mismatch!("{frame} of {process} was not held until the worker was killed"));
         }
         count += 1;
         if count == 1 {
             let id = id.map(|id| format!(" {id}")).unwrap_or_default();
-            let for_events = if events.is_empty() {
-                String::new()
-            } else {
-                format!(" for {}", format_ids(events))
-            };
+            let for_events = for_events(events);
             let copies = ["not forwarded", "forwarded once", "forwarded twice"][*passed as usize];
             first = format!("{frame}{id} of {process}{for_events}, {bytes} bytes, {copies}");
         }
     }
     if count == 0 {
-        return Err(format!("never triggered: no frame matched {}", describe_trigger(spec)));
+        return Err(NotTriggered(format!("no frame matched {}", describe_trigger(spec))));
     }
     Ok(AffectedFrames { count, first })
+}
+
+/// Names the events of a request, after a space.
+pub(super) fn for_events(events: &[String]) -> String {
+    if events.is_empty() { String::new() } else { format!(" for {}", format_ids(events)) }
 }

@@ -1,6 +1,7 @@
 //! Confirms that the kernel showed a process as stopped, and that the freeze lasted long enough.
 
-use super::{NO_EFFECT, Receipt, Stages, stall, trigger};
+use super::Unconfirmed::NoEffect;
+use super::{Receipt, Stages, Unconfirmed, stall, trigger};
 use crate::checks::Scope;
 use crate::evidence::History;
 use crate::evidence::event::{FaultStage, Process};
@@ -15,20 +16,23 @@ pub(super) fn confirm(
     let fired = trigger::at_failpoint(&spec.when, stages, history)?;
     let (freeze_seq, proof) = confirm_stopped(fired.process, stages)?;
     if freeze_seq < fired.seq {
-        return Err(format!("{} was frozen before it received the event", fired.process));
+        return Err(mismatch!("{} was frozen before it received the event", fired.process));
     }
     let hold = stall::confirm_hold(&spec.until, fired, stages, history, scope)?;
     Ok(format!("{hold}; {proof}"))
 }
 
 pub(super) fn confirm_step(stages: &Stages<'_>) -> Receipt {
-    let hold = stall::holds(stages).into_iter().next().ok_or(NO_EFFECT)?;
+    let hold = stall::holds(stages).into_iter().next().ok_or(NoEffect)?;
     let (_, proof) = confirm_stopped(hold.process, stages)?;
     Ok(format!("{} was frozen for {} ms; {proof}", hold.process, hold.held_us / 1000))
 }
 
 /// Returns the sequence number of the freeze, and the process state that proves it.
-fn confirm_stopped<'a>(target: &Process, stages: &Stages<'a>) -> Result<(u64, &'a str), String> {
+fn confirm_stopped<'a>(
+    target: &Process,
+    stages: &Stages<'a>,
+) -> Result<(u64, &'a str), Unconfirmed> {
     let frozen = stages.iter().find_map(|&(seq, stage)| match stage {
         FaultStage::Frozen { process, proof, stopped } if process == target => {
             Some((seq, proof.as_str(), *stopped))
@@ -36,10 +40,10 @@ fn confirm_stopped<'a>(target: &Process, stages: &Stages<'a>) -> Result<(u64, &'
         _ => None,
     });
     let Some((seq, proof, has_stopped)) = frozen else {
-        return Err(format!("{target} was not frozen"));
+        return Err(missing!("{target} was not frozen"));
     };
     if !has_stopped {
-        return Err(format!("{target} did not stop: {proof}"));
+        return Err(mismatch!("{target} did not stop: {proof}"));
     }
     Ok((seq, proof))
 }

@@ -5,14 +5,15 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 
 pub(super) fn confirm(stages: &Stages<'_>, history: &History) -> Receipt {
-    let (_, outcome, took_effect) = admin::find_action(stages).ok_or("the handover never began")?;
-    if !took_effect {
-        return Err(outcome.to_owned());
-    }
+    let outcome = admin::outcome(stages)?.ok_or("the handover never began")?;
     let handover_seq = stages.last().map_or(0, |(seq, _)| *seq);
-    let mut later_records = history.records().iter().filter(|record| record.seq > handover_seq);
+    confirm_delivery_after(handover_seq, outcome, history)
+}
+
+pub(super) fn confirm_delivery_after(seq: u64, outcome: String, history: &History) -> Receipt {
+    let mut later_records = history.records().iter().filter(|record| record.seq > seq);
     if !later_records.any(|record| matches!(record.event, Event::Delivered { .. })) {
-        return Err(format!("{outcome}, but no event was delivered afterwards"));
+        return Err(missing!("{outcome}, but no event was delivered afterwards"));
     }
-    Ok(outcome.to_owned())
+    Ok(outcome)
 }

@@ -1,7 +1,7 @@
 //! Confirms that an endpoint disrupted the request that an `http` fault names.
 
-use super::{Receipt, Stages, admin, kill, outage, stall};
-use crate::checks::format_ids;
+use super::Unconfirmed::NotTriggered;
+use super::{Receipt, Stages, admin, followed_by, frame, kill, outage, stall};
 use crate::evidence::event::FaultStage;
 use crate::names::event_id::event_id;
 use crate::spec::duration::DurationSpec;
@@ -18,15 +18,18 @@ pub(super) fn describe_trigger(spec: &HttpFaultSpec) -> String {
 pub(super) fn confirm(spec: &HttpFaultSpec, stages: &Stages<'_>) -> Receipt {
     let Some((_, FaultStage::Triggered { process: Some(process), event, .. })) = stages.first()
     else {
-        return Err(format!("never triggered: there was no {}", describe_trigger(spec)));
+        return Err(NotTriggered(format!("there was no {}", describe_trigger(spec))));
     };
     if !process.belongs_to(&spec.worker) {
-        return Err(format!("the fault affected a request of {process}, expected {}", spec.worker));
+        return Err(mismatch!(
+            "the fault affected a request of {process}, expected {}",
+            spec.worker
+        ));
     }
     if let Some(expected) = spec.event.map(event_id)
         && event.as_ref() != Some(&expected)
     {
-        return Err(format!("the affected request is not for {expected}"));
+        return Err(mismatch!("the affected request is not for {expected}"));
     }
     confirm_action(spec.action, spec.lasts, stages)
 }
@@ -44,17 +47,13 @@ pub(super) fn confirm_action(
         _ => None,
     });
     let (process, label, events, was_applied) = request.ok_or("the request was not recorded")?;
-    let for_events =
-        if events.is_empty() { String::new() } else { format!(" for {}", format_ids(events)) };
+    let for_events = frame::for_events(events);
     let handling = if was_applied { "applied" } else { "not applied" };
     let request = format!("{label} from {process}{for_events} was {handling}");
     if was_applied != action.applies_request() {
-        return Err(format!("{request}, which is not what the fault asks for"));
+        return Err(mismatch!("{request}, which is not what the fault asks for"));
     }
-    match confirm_consequence(action, lasts, stages) {
-        Ok(consequence) => Ok(format!("{request}; {consequence}")),
-        Err(reason) => Err(format!("{request}, but {reason}")),
-    }
+    followed_by(&request, confirm_consequence(action, lasts, stages))
 }
 
 /// What the client got instead of its response.
@@ -68,14 +67,13 @@ fn confirm_consequence(
         let hold = holds.first().ok_or("the wait for its response did not end")?;
         return Ok(format!("{} after {} ms without a response", hold.until, hold.held_us / 1000));
     }
-    let consequence = match admin::find_action(stages) {
-        Some((_, outcome, true)) => outcome,
-        Some((_, reason, false)) => return Err(reason.to_owned()),
+    let consequence = match admin::outcome(stages)? {
+        Some(outcome) => outcome,
         None if action.kills() => return kill::confirm_step(stages),
-        None => return Err(String::from("the client's connection was not disrupted")),
+        None => return Err(missing!("the client's connection was not disrupted")),
     };
     if action.error_status().is_none() || lasts.is_none() {
-        return Ok(consequence.to_owned());
+        return Ok(consequence);
     }
     let lasted_ms = outage::duration_ms(stages).ok_or("the outage did not end")?;
     Ok(format!("{consequence}, as did all requests for {lasted_ms} ms"))

@@ -1,7 +1,9 @@
 //! Confirms that an `interaction` fault met its request, and that its action was completed.
 
-use super::{Receipt, Stages, admin, kill, outage, stall, terminate};
-use crate::checks::format_ids;
+use super::Unconfirmed::{Failed, NotTriggered};
+use super::{
+    Receipt, Stages, Unconfirmed, admin, followed_by, frame, kill, outage, stall, terminate,
+};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage};
 use crate::spec::interaction::{Action, InteractionFault};
@@ -22,18 +24,16 @@ pub(super) fn confirm(spec: &InteractionFault, stages: &Stages<'_>, history: &Hi
     });
     let worker = &spec.at.worker;
     let Some((process, events)) = request else {
-        return Err(format!("never triggered: {worker} did not reach {}", describe_trigger(spec)));
+        return Err(NotTriggered(format!("{worker} did not reach {}", describe_trigger(spec))));
     };
     if !process.belongs_to(worker) {
-        return Err(format!("the fault affected a request of {process}, expected {worker}"));
+        return Err(mismatch!("the fault affected a request of {process}, expected {worker}"));
     }
-    let for_events =
-        if events.is_empty() { String::new() } else { format!(" for {}", format_ids(events)) };
+    let for_events = frame::for_events(events);
     let request = format!("{}{for_events} ({process}) {}", spec.at, spec.describe_handling());
-    match confirm_consequence(spec, stages, history) {
-        Ok(None) => Ok(request),
-        Ok(Some(consequence)) => Ok(format!("{request}; {consequence}")),
-        Err(reason) => Err(format!("{request}, but {reason}")),
+    match confirm_consequence(spec, stages, history).transpose() {
+        None => Ok(request),
+        Some(consequence) => followed_by(&request, consequence),
     }
 }
 
@@ -42,14 +42,10 @@ fn confirm_consequence(
     spec: &InteractionFault,
     stages: &Stages<'_>,
     history: &History,
-) -> Result<Option<String>, String> {
-    let own_exit = match admin::find_action(stages) {
-        Some((_, reason, false)) => return Err(reason.to_owned()),
-        Some((_, outcome, true)) => Some(outcome.to_owned()),
-        None => None,
-    };
+) -> Result<Option<String>, Unconfirmed> {
+    let own_exit = admin::outcome(stages)?;
     if !stages.iter().any(|(_, stage)| matches!(stage, FaultStage::Healed { .. })) {
-        return Err(String::from("the fault did not end"));
+        return Err(missing!("the fault did not end"));
     }
     let consequence = match spec.action {
         action if action.keeps_failing() => confirm_outage(spec, stages),
@@ -73,7 +69,7 @@ fn confirm_outage(spec: &InteractionFault, stages: &Stages<'_>) -> Receipt {
         _ => false,
     };
     if spec.refuses_fetches() && !stages.iter().any(is_refused_fetch) {
-        return Err(String::from("the consumer sent no further fetch"));
+        return Err(missing!("the consumer sent no further fetch"));
     }
     let receipt = format!("the error lasted {lasted_ms} ms");
     let Some(interruption) = spec.then else { return Ok(receipt) };
@@ -91,9 +87,10 @@ fn confirm_kill(spec: &InteractionFault, stages: &Stages<'_>, history: &History)
         Some(probe) if probe.acked == Some(false) => {
             Ok(format!("{killed}; {} was unacknowledged at the broker", probe.event))
         }
-        Some(probe) => {
-            Err(format!("the broker did not show {} as unacknowledged after the kill", probe.event))
-        }
+        Some(probe) => Err(mismatch!(
+            "the broker did not show {} as unacknowledged after the kill",
+            probe.event
+        )),
     }
 }
 
@@ -102,7 +99,7 @@ fn confirm_hold(action: Action, stages: &Stages<'_>) -> Receipt {
     let hold = holds.first().ok_or("the hold did not end")?;
     // A client need not give up a request that gets no response.
     if !matches!(action, Action::NoResponse | Action::Timeout) && !hold.is_complete {
-        return Err(hold.until.to_owned());
+        return Err(Failed(hold.until.to_owned()));
     }
     let forced = if action == Action::TakeOver { " and a forced handover" } else { "" };
     Ok(format!("after {} ms{forced}, {}", hold.held_us / 1000, hold.until))

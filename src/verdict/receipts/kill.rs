@@ -1,7 +1,8 @@
 //! Confirms that SIGKILL ended a worker at the failpoint that the scenario names. The failpoint is
 //! self-reported, so probes of the database and the broker around the kill have to agree with it.
 
-use super::{NO_EFFECT, Receipt, Stages, trigger};
+use super::Unconfirmed::NoEffect;
+use super::{Receipt, Stages, Unconfirmed, trigger};
 use crate::checks::format_count;
 use crate::checks::queries::role_of;
 use crate::evidence::History;
@@ -28,10 +29,10 @@ impl<'a> Kill<'a> {
     }
 
     /// Only SIGKILL proves that the process did nothing more.
-    fn check_sigkill(&self, accepted_exits: &[Exit]) -> Result<(), String> {
+    fn check_sigkill(&self, accepted_exits: &[Exit]) -> Result<(), Unconfirmed> {
         let Self { process, signal, exit, .. } = *self;
         if signal != SIGKILL || !accepted_exits.contains(&exit) {
-            return Err(format!("{process} was sent signal {signal} and exited with {exit}"));
+            return Err(mismatch!("{process} was sent signal {signal} and exited with {exit}"));
         }
         Ok(())
     }
@@ -41,26 +42,26 @@ pub(super) fn confirm(spec: &KillSpec, stages: &Stages<'_>, history: &History) -
     let fired = trigger::at_failpoint(&spec.when, stages, history)?;
     let process = fired.process;
     let Some(kill) = Kill::find(stages) else {
-        return Err(format!("{process} was held at {} but not killed", spec.when.point));
+        return Err(missing!("{process} was held at {} but not killed", spec.when.point));
     };
     if kill.process != process {
-        return Err(format!("{process} was held, but {} was killed", kill.process));
+        return Err(mismatch!("{process} was held, but {} was killed", kill.process));
     }
     kill.check_sigkill(&[Exit::Signal(SIGKILL)])?;
 
     let mut probes_before = probes(&spec.id, fired.event, ProbeTiming::Before, history);
     probes_before.retain(|(seq, _)| fired.seq < *seq && *seq < kill.seq);
     if probes_before.is_empty() {
-        return Err(format!("the state of {} was not read while {process} was held", fired.event));
+        return Err(missing!("the state of {} was not read while {process} was held", fired.event));
     }
     let mut probes_after = probes(&spec.id, fired.event, ProbeTiming::After, history);
     probes_after.retain(|(seq, _)| kill.seq < *seq);
     if probes_after.is_empty() {
         let event = fired.event;
-        return Err(format!("the state of {event} was not read after {process} was killed"));
+        return Err(missing!("the state of {event} was not read after {process} was killed"));
     }
 
-    let mut mismatch = String::from("the two reads cover different groups or subscriptions");
+    let mut mismatch = mismatch!("the two reads cover different groups or subscriptions");
     for &(_, before) in &probes_before {
         for &(after_seq, after) in &probes_after {
             if before.destination != after.destination {
@@ -85,7 +86,7 @@ pub(super) fn confirm(spec: &KillSpec, stages: &Stages<'_>, history: &History) -
 }
 
 pub(super) fn confirm_step(stages: &Stages<'_>) -> Receipt {
-    let kill = Kill::find(stages).ok_or(NO_EFFECT)?;
+    let kill = Kill::find(stages).ok_or(NoEffect)?;
     // A launcher, such as a shell, exits with 137 when SIGKILL ends its child.
     kill.check_sigkill(&[Exit::Signal(SIGKILL), Exit::Code(137)])?;
     Ok(format!("{} was killed by signal {SIGKILL}", kill.process))
@@ -147,7 +148,7 @@ struct ProbePair<'a> {
 
 impl ProbePair<'_> {
     /// Checks that both probes show the state that the failpoint implies.
-    fn check(&self) -> Result<(), String> {
+    fn check(&self) -> Result<(), Unconfirmed> {
         match self.role {
             Role::Consumer => self.check_effects()?,
             Role::Redriver if self.point == Failpoint::Redriven => self.check_redrive()?,
@@ -158,7 +159,7 @@ impl ProbePair<'_> {
         self.check_ack()
     }
 
-    fn check_effects(&self) -> Result<(), String> {
+    fn check_effects(&self) -> Result<(), Unconfirmed> {
         let point = self.point;
         let before = self.before.effects;
         let after = self.after.effects;
@@ -170,35 +171,35 @@ impl ProbePair<'_> {
                 | Failpoint::OutboxPublished
         );
         if is_before_commit && before > 0 && self.deliveries_before_trigger < 2 {
-            return Err(format!(
+            return Err(mismatch!(
                 "the worker reported {point}, but its effect was already committed"
             ));
         }
         if matches!(point, Failpoint::EffectCommitted | Failpoint::BeforeAck) && before == 0 {
             let hint = "use `ack_visible` for a worker that acknowledges first";
-            return Err(format!(
+            return Err(mismatch!(
                 "the worker reported {point}, but the database has no effect ({hint})"
             ));
         }
         if before != after && !self.was_redelivered {
-            return Err(format!(
+            return Err(mismatch!(
                 "the effect count changed from {before} to {after} across the crash"
             ));
         }
         Ok(())
     }
 
-    fn check_redrive(&self) -> Result<(), String> {
+    fn check_redrive(&self) -> Result<(), Unconfirmed> {
         match (self.before.redriven, self.after.redriven) {
-            (Some(0), _) => Err(String::from("the worker reported a redrive but recorded none")),
+            (Some(0), _) => Err(mismatch!("the worker reported a redrive but recorded none")),
             (Some(_), Some(_)) => Ok(()),
-            _ => Err(String::from("the number of redriven dead letters was not read")),
+            _ => Err(missing!("the number of redriven dead letters was not read")),
         }
     }
 
-    fn check_ack(&self) -> Result<(), String> {
+    fn check_ack(&self) -> Result<(), Unconfirmed> {
         let (Some(acked_before), Some(acked_after)) = (self.before.acked, self.after.acked) else {
-            return Err(String::from("the broker did not report the message's ACK state"));
+            return Err(missing!("the broker did not report the message's ACK state"));
         };
         let point = self.point;
         let is_before_ack = matches!(
@@ -210,13 +211,13 @@ impl ProbePair<'_> {
                 | Failpoint::Redriven
         );
         if point == Failpoint::AckVisible && !acked_before {
-            Err(String::from("held before the ACK was visible"))
+            Err(mismatch!("held before the ACK was visible"))
         } else if point == Failpoint::AckVisible && !acked_after {
-            Err(String::from("the ACK was lost after the crash"))
+            Err(mismatch!("the ACK was lost after the crash"))
         } else if is_before_ack && acked_before {
-            Err(format!("the worker reported {point}, but the message was already acknowledged"))
+            Err(mismatch!("the worker reported {point}, but the message was already acknowledged"))
         } else if is_before_ack && acked_after && !self.was_redelivered {
-            Err(String::from("the message was acknowledged by the time the worker was killed"))
+            Err(mismatch!("the message was acknowledged by the time the worker was killed"))
         } else {
             Ok(())
         }

@@ -4,6 +4,14 @@
 //! In the file of each kind, `confirm` handles a suite fault and `confirm_step` a chaos step. They
 //! apply the same rule to the recorded stages, and differ in their trigger and their sentence.
 
+macro_rules! missing {
+    ($($text:tt)*) => { super::Unconfirmed::Missing(format!($($text)*)) };
+}
+
+macro_rules! mismatch {
+    ($($text:tt)*) => { super::Unconfirmed::Mismatch(format!($($text)*)) };
+}
+
 mod admin;
 mod barrier;
 mod chaos;
@@ -32,14 +40,51 @@ use crate::names::serialized_name;
 use crate::spec::frame::FrameSpec;
 use crate::spec::{FaultSpec, skew};
 
-/// The receipt of a chaos step that lacks the record of its fault.
-const NO_EFFECT: &str = "the records do not show that the fault took effect";
+/// Why a fault is not confirmed.
+#[derive(Debug, thiserror::Error)]
+enum Unconfirmed {
+    #[error("never triggered: {0}")]
+    NotTriggered(String),
+    /// A chaos step lacks the record of its fault.
+    #[error("the records do not show that the fault took effect")]
+    NoEffect,
+    /// A record that the rule needs is absent.
+    #[error("{0}")]
+    Missing(String),
+    /// The records differ from what the scenario asks.
+    #[error("{0}")]
+    Mismatch(String),
+    /// The injector has recorded its own failure.
+    #[error("{0}")]
+    Failed(String),
+    #[error("{confirmed}, but {reason}")]
+    Incomplete { confirmed: String, reason: Box<Unconfirmed> },
+}
+
+impl Unconfirmed {
+    fn after(self, confirmed: &str) -> Self {
+        Self::Incomplete { confirmed: confirmed.to_owned(), reason: Box::new(self) }
+    }
+}
+
+/// For `ok_or` on the search for a record.
+impl From<&str> for Unconfirmed {
+    fn from(absence: &str) -> Self {
+        Self::Missing(absence.to_owned())
+    }
+}
 
 /// The evidence that a fault was injected, or the reason why it is not confirmed.
-type Receipt = Result<String, String>;
+type Receipt = Result<String, Unconfirmed>;
 
 /// The recorded stages of one fault, each with the sequence number of its record.
 type Stages<'a> = [(u64, &'a FaultStage)];
+
+/// Joins the evidence of a fault with that of its consequence.
+fn followed_by(confirmed: &str, consequence: Receipt) -> Receipt {
+    let consequence = consequence.map_err(|reason| reason.after(confirmed))?;
+    Ok(format!("{confirmed}; {consequence}"))
+}
 
 /// The reports of all faults of a unit, in the order of its scenario.
 pub(super) fn fault_reports(history: &History, scope: &Scope) -> Vec<FaultReport> {
@@ -50,49 +95,28 @@ pub(super) fn fault_reports(history: &History, scope: &Scope) -> Vec<FaultReport
 fn reports_of(fault: &FaultSpec, history: &History, scope: &Scope) -> Vec<FaultReport> {
     let descriptor = fault.describe();
     let stages = recorded_stages(history, descriptor.id);
-    let (target, receipt) = match fault {
-        FaultSpec::Kill(spec) => (spec.when.worker.clone(), kill::confirm(spec, &stages, history)),
-        FaultSpec::Terminate(spec) => {
-            (spec.when.worker.clone(), terminate::confirm(spec, &stages, history))
-        }
-        FaultSpec::Stall(spec) => {
-            (spec.when.worker.clone(), stall::confirm(spec, &stages, history, scope))
-        }
-        FaultSpec::Freeze(spec) => {
-            (spec.when.worker.clone(), freeze::confirm(spec, &stages, history, scope))
-        }
-        FaultSpec::Barrier(spec) => {
-            let workers: Vec<&str> = spec.workers().into_iter().collect();
-            (workers.join(", "), barrier::confirm(spec, &stages, history))
-        }
-        FaultSpec::Withhold(spec) => {
-            (serialized_name(&spec.piece), withhold::confirm(spec, &stages, history))
-        }
-        FaultSpec::Admin(spec) => (spec.topic.to_string(), admin::confirm(spec, &stages)),
-        FaultSpec::Cut(spec) => (cut::target(spec.link), cut::confirm(spec, &stages, history)),
-        FaultSpec::Frame(spec) => (spec.worker.clone(), frame::confirm(spec, &stages, history)),
-        FaultSpec::Restart(spec) => {
-            (serialized_name(&spec.target), restart::confirm(spec, &stages, history, scope))
-        }
-        FaultSpec::Swap(spec) => {
-            (serialized_name(&spec.target), swap::confirm(spec, &stages, history, scope))
-        }
-        FaultSpec::Outage(spec) => {
-            (spec.at.worker.clone(), outage::confirm(spec, &stages, history))
-        }
-        FaultSpec::Republish(spec) => (spec.topic.clone(), admin::confirm_republish(&stages)),
-        FaultSpec::RollingRestart(spec) => {
-            (spec.worker.clone(), rolling_restart::confirm(&stages, history))
-        }
-        FaultSpec::Handover(spec) => (spec.worker.clone(), handover::confirm(&stages, history)),
-        FaultSpec::Http(spec) => (spec.worker.clone(), http::confirm(spec, &stages)),
-        FaultSpec::Interaction(spec) => {
-            (spec.at.worker.clone(), interaction::confirm(spec, &stages, history))
-        }
+    let receipt = match fault {
+        FaultSpec::Kill(spec) => kill::confirm(spec, &stages, history),
+        FaultSpec::Terminate(spec) => terminate::confirm(spec, &stages, history),
+        FaultSpec::Stall(spec) => stall::confirm(spec, &stages, history, scope),
+        FaultSpec::Freeze(spec) => freeze::confirm(spec, &stages, history, scope),
+        FaultSpec::Barrier(spec) => barrier::confirm(spec, &stages, history),
+        FaultSpec::Withhold(spec) => withhold::confirm(spec, &stages, history),
+        FaultSpec::Admin(spec) => admin::confirm(spec, &stages),
+        FaultSpec::Cut(spec) => cut::confirm(spec, &stages, history),
+        FaultSpec::Frame(spec) => frame::confirm(spec, &stages, history),
+        FaultSpec::Restart(spec) => restart::confirm(spec, &stages, history, scope),
+        FaultSpec::Swap(spec) => swap::confirm(spec, &stages, history, scope),
+        FaultSpec::Outage(spec) => outage::confirm(spec, &stages, history),
+        FaultSpec::Republish(_) => admin::confirm_republish(&stages),
+        FaultSpec::RollingRestart(_) => rolling_restart::confirm(&stages, history),
+        FaultSpec::Handover(_) => handover::confirm(&stages, history),
+        FaultSpec::Http(spec) => http::confirm(spec, &stages),
+        FaultSpec::Interaction(spec) => interaction::confirm(spec, &stages, history),
         FaultSpec::Chaos(spec) => return chaos::step_reports(spec, history),
         FaultSpec::Skew(_) => {
             let reason = skew::unsupported_reason(fault).unwrap_or("this fault was never injected");
-            (String::from("nothing"), Err(reason.to_owned()))
+            Err(Unconfirmed::from(reason))
         }
     };
     let kind =
@@ -101,11 +125,24 @@ fn reports_of(fault: &FaultSpec, history: &History, scope: &Scope) -> Vec<FaultR
         id: descriptor.id.to_owned(),
         kind: kind.to_owned(),
         trigger: trigger::describe(&descriptor),
-        target,
+        target: target(fault),
         landed: receipt.is_ok(),
-        receipt: receipt.unwrap_or_else(|reason| reason),
+        receipt: receipt.unwrap_or_else(|reason| reason.to_string()),
         healed: healed(fault, &stages, history),
     }]
+}
+
+fn target(fault: &FaultSpec) -> String {
+    match fault {
+        FaultSpec::Barrier(spec) => Vec::from_iter(spec.workers()).join(", "),
+        FaultSpec::Withhold(spec) => serialized_name(&spec.piece),
+        FaultSpec::Admin(spec) => spec.topic.to_string(),
+        FaultSpec::Cut(spec) => cut::target(spec.link),
+        FaultSpec::Restart(spec) => serialized_name(&spec.target),
+        FaultSpec::Swap(spec) => serialized_name(&spec.target),
+        FaultSpec::Republish(spec) => spec.topic.clone(),
+        _ => fault.triggering_worker().or(fault.scaled_worker()).unwrap_or("nothing").to_owned(),
+    }
 }
 
 fn recorded_stages<'a>(history: &'a History, fault_id: &str) -> Vec<(u64, &'a FaultStage)> {

@@ -2,7 +2,7 @@
 //! as the scenario asks.
 
 use super::kill::Kill;
-use super::{Receipt, Stages, admin, frame, terminate};
+use super::{Receipt, Stages, admin, followed_by, frame, terminate};
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
 use crate::spec::outage::{Interruption, OutageSpec};
@@ -17,13 +17,8 @@ pub(super) fn confirm(spec: &OutageSpec, stages: &Stages<'_>, history: &History)
     };
     let lasted_ms = duration_ms(stages).ok_or("the outage did not end")?;
     let outage = format!("{failure} for {lasted_ms} ms, starting with {first}");
-    match spec.then {
-        None => Ok(outage),
-        Some(interruption) => match confirm_interruption(interruption, stages) {
-            Ok(receipt) => Ok(format!("{outage}; {receipt}")),
-            Err(reason) => Err(format!("{outage}, but {reason}")),
-        },
-    }
+    let Some(interruption) = spec.then else { return Ok(outage) };
+    followed_by(&outage, confirm_interruption(interruption, stages))
 }
 
 /// `None` if the outage did not end.
@@ -53,8 +48,8 @@ fn triggering_request<'a>(
 
 pub(super) fn confirm_interruption(interruption: Interruption, stages: &Stages<'_>) -> Receipt {
     // This is a rebalance, or the exit of a process that did not wait for its signal.
-    if let Some((_, outcome, took_effect)) = admin::find_action(stages) {
-        return if took_effect { Ok(outcome.to_owned()) } else { Err(outcome.to_owned()) };
+    if let Some(outcome) = admin::outcome(stages)? {
+        return Ok(outcome);
     }
     match interruption {
         Interruption::Terminate => terminate::confirm_step(stages),
@@ -62,7 +57,7 @@ pub(super) fn confirm_interruption(interruption: Interruption, stages: &Stages<'
             let kill = Kill::find(stages).ok_or("the worker was not killed")?;
             Ok(format!("{} was killed", kill.process))
         }
-        Interruption::Rebalance => Err(String::from("no second instance was started")),
+        Interruption::Rebalance => Err(missing!("no second instance was started")),
     }
 }
 

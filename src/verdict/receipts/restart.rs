@@ -1,7 +1,8 @@
 //! Confirms that a server went down in the requested way, responded to nothing while it was down,
 //! and came back.
 
-use super::{NO_EFFECT, Receipt, Stages, frame, trigger};
+use super::Unconfirmed::NoEffect;
+use super::{Receipt, Stages, Unconfirmed, frame, trigger};
 use crate::checks::{Scope, format_count};
 use crate::evidence::History;
 use crate::evidence::event::{ContainerState, FaultStage};
@@ -31,12 +32,12 @@ pub(super) fn confirm(
     let down_ms = outage.down_ms;
     if spec.down_for.to_millis(scope.ack_timeout_ms).is_none_or(|required_ms| down_ms < required_ms)
     {
-        return Err(format!("{server} was down for {down_ms} ms, less than {}", spec.down_for));
+        return Err(mismatch!("{server} was down for {down_ms} ms, less than {}", spec.down_for));
     }
     // No worker has to wait for a broker whose followers take over.
     let since_seq = work_required_since(spec, &outage, stages);
     if spec.alone_for.is_none() && !trigger::had_work_left(since_seq, stages, history) {
-        return Err(format!("the running workers had finished before {server} outage"));
+        return Err(mismatch!("the running workers had finished before {server} outage"));
     }
     let receipt = outage.confirm_return()?;
     Ok(format!("{receipt}, while {occasion}; probe result: {}", outage.probe_result))
@@ -60,7 +61,7 @@ fn work_required_since(spec: &RestartSpec, outage: &Outage<'_>, stages: &Stages<
 /// Confirms the outage of a `chaos` step, without checking its trigger or its duration.
 pub(super) fn confirm_step(step: &Step, stages: &Stages<'_>) -> Receipt {
     let Some((_, FaultStage::ServerDown { then: container, .. })) = stages.first() else {
-        return Err(String::from(NO_EFFECT));
+        return Err(NoEffect);
     };
     let node = container.node.map(|node| format!(" node {node}")).unwrap_or_default();
     let server = format!("{}{node}", container.server);
@@ -85,23 +86,22 @@ struct Outage<'a> {
 
 impl<'a> Outage<'a> {
     /// Fails unless the server went down as `how` asks, and did not respond until it was back.
-    fn find(server: &'a str, how: ShutdownMode, stages: &Stages<'a>) -> Result<Self, String> {
+    fn find(server: &'a str, how: ShutdownMode, stages: &Stages<'a>) -> Result<Self, Unconfirmed> {
         let down = stages.iter().find(|(_, stage)| matches!(stage, FaultStage::ServerDown { .. }));
         let Some((down_seq, FaultStage::ServerDown { before, then: while_down })) = down.copied()
         else {
-            return Err(format!("{server} was not taken down"));
+            return Err(missing!("{server} was not taken down"));
         };
         check_frame_held(stages)?;
-        let shutdown =
-            confirm_down(how, while_down).map_err(|reason| format!("{server} {reason}"))?;
+        let shutdown = confirm_down(server, how, while_down)?;
         let back = stages.iter().find(|(_, stage)| matches!(stage, FaultStage::ServerBack { .. }));
         let Some((back_seq, FaultStage::ServerBack { now, down_ms, told, answered })) =
             back.copied()
         else {
-            return Err(format!("{server} was not brought back up"));
+            return Err(missing!("{server} was not brought back up"));
         };
         if *answered {
-            return Err(format!("{server} responded during the planned outage: {told}"));
+            return Err(mismatch!("{server} responded during the planned outage: {told}"));
         }
         Ok(Self {
             server,
@@ -122,10 +122,10 @@ impl<'a> Outage<'a> {
         let was_restarted = self.after.started_at != self.before.started_at;
         match self.how {
             ShutdownMode::Stopped | ShutdownMode::Killed if !was_restarted => {
-                Err(format!("{server} did not restart: its start time is unchanged"))
+                Err(mismatch!("{server} did not restart: its start time is unchanged"))
             }
             ShutdownMode::Paused if was_restarted => {
-                Err(format!("{server} was restarted instead of frozen"))
+                Err(mismatch!("{server} was restarted instead of frozen"))
             }
             _ => Ok(format!("{server} {shutdown} and was down for {down_ms} ms")),
         }
@@ -133,29 +133,30 @@ impl<'a> Outage<'a> {
 }
 
 /// The proxy must not release the frame that triggered an outage before the server is down.
-pub(super) fn check_frame_held(stages: &Stages<'_>) -> Result<(), String> {
+pub(super) fn check_frame_held(stages: &Stages<'_>) -> Result<(), Unconfirmed> {
     let down_index =
         stages.iter().position(|(_, stage)| matches!(stage, FaultStage::ServerDown { .. }));
     let before_outage = &stages[..down_index.unwrap_or(0)];
     if before_outage.iter().any(|(_, stage)| matches!(stage, FaultStage::FrameStruck { .. })) {
-        return Err(String::from("the frame was not held until the server was down"));
+        return Err(mismatch!("the frame was not held until the server was down"));
     }
     Ok(())
 }
 
-/// Confirms from the container's state that the server went down as `how` asks. The result
+/// Confirms from the container's state that the server went down as `how` asks. The evidence
 /// continues a sentence that starts with the server's name.
-pub(super) fn confirm_down(how: ShutdownMode, state: &ContainerState) -> Receipt {
+pub(super) fn confirm_down(server: &str, how: ShutdownMode, state: &ContainerState) -> Receipt {
+    let mode = serialized_name(&how);
     match (how, state.running, state.exit_code) {
         (ShutdownMode::Paused, true, _) if state.paused => Ok(String::from("was frozen")),
         (ShutdownMode::Killed, false, Some(KILLED_EXIT_CODE)) => Ok(String::from("was killed")),
         (ShutdownMode::Stopped, false, Some(KILLED_EXIT_CODE)) => {
-            Err(String::from("had to be killed to stop"))
+            Err(mismatch!("{server} had to be killed to stop"))
         }
         (ShutdownMode::Stopped, false, Some(code)) => Ok(format!("exited with code {code}")),
-        (_, true, _) => Err(format!("kept running instead of being {}", serialized_name(&how))),
+        (_, true, _) => Err(mismatch!("{server} kept running instead of being {mode}")),
         (_, false, code) => {
-            Err(format!("exited with code {code:?} instead of being {}", serialized_name(&how)))
+            Err(mismatch!("{server} exited with code {code:?} instead of being {mode}"))
         }
     }
 }
@@ -171,10 +172,10 @@ fn confirm_followers_frozen(phase: &str, stages: &Stages<'_>) -> Receipt {
         .collect();
     let [first, last] = inspections[..] else {
         let count = inspections.len();
-        return Err(format!("expected 2 inspections of the other brokers, found {count}"));
+        return Err(mismatch!("expected 2 inspections of the other brokers, found {count}"));
     };
     if first.is_empty() || first.iter().chain(last).any(|follower| !follower.paused) {
-        return Err(String::from("the other brokers did not stay frozen"));
+        return Err(mismatch!("the other brokers did not stay frozen"));
     }
     let followers = format_count(first.len() as u64, "other broker");
     Ok(format!("{followers} had been frozen since phase {phase} began"))

@@ -47,14 +47,14 @@ fn confirm_state(
         _ => None,
     });
     let Some(probe) = probe else {
-        return Err(format!("the state of {event} was not read after the kill"));
+        return Err(missing!("the state of {event} was not read after the kill"));
     };
     let mut final_effects = history
         .audit_rows(ReadKind::Final)
         .filter(|row| row.event == event && row.destination == probe.destination);
     if is_write(frame) {
         if final_effects.any(|row| row.application == process.to_string()) {
-            return Err(format!(
+            return Err(mismatch!(
                 "{process} had already committed the effect of {event}, in a statement in which \
                  the event id was not found"
             ));
@@ -62,11 +62,13 @@ fn confirm_state(
         return Ok(format!("the database has no effect of {event} from that process"));
     }
     if probe.effects == 0 && final_effects.next().is_some() {
-        return Err(format!("the effect of {event} had not been committed when {frame} was sent"));
+        return Err(mismatch!(
+            "the effect of {event} had not been committed when {frame} was sent"
+        ));
     }
     let is_ack = kind_matches(frame, ACK);
     if is_ack && probe.acked != Some(false) {
-        return Err(format!("the broker did not show {event} as unacknowledged after the kill"));
+        return Err(mismatch!("the broker did not show {event} as unacknowledged after the kill"));
     }
     let ack_state = if is_ack { ", unacknowledged at the broker" } else { "" };
     Ok(format!("effect count of {event} after the kill: {}{ack_state}", probe.effects))

@@ -1,7 +1,8 @@
 //! Confirms that a handler was held with its event until the scenario's `until` condition was met.
 
+use super::Unconfirmed::{Failed, NoEffect};
 use super::trigger::{self, FiredTrigger};
-use super::{NO_EFFECT, Receipt, Stages};
+use super::{Receipt, Stages};
 use crate::checks::Scope;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FailpointHit, FaultStage, Process};
@@ -38,9 +39,12 @@ pub(super) fn confirm(
     let receipt = confirm_hold(&spec.until, fired, stages, history, scope)?;
     // Being held is self-reported, and a handler that reaches another failpoint was not.
     match progress_while_held(fired, stages, history) {
-        Some(hit) => Err(format!(
+        Some(hit) => Err(mismatch!(
             "{} reported being held with {}, but continued to {} of {}",
-            fired.process, fired.event, hit.point, hit.event
+            fired.process,
+            fired.event,
+            hit.point,
+            hit.event
         )),
         None => Ok(receipt),
     }
@@ -48,9 +52,9 @@ pub(super) fn confirm(
 
 /// A chaos step holds a frame instead of a handler.
 pub(super) fn confirm_step(stages: &Stages<'_>) -> Receipt {
-    let hold = holds(stages).into_iter().next().ok_or(NO_EFFECT)?;
+    let hold = holds(stages).into_iter().next().ok_or(NoEffect)?;
     let held = format!("the frame was held for {} ms, until {}", hold.held_us / 1000, hold.until);
-    if hold.is_complete { Ok(held) } else { Err(held) }
+    if hold.is_complete { Ok(held) } else { Err(Failed(held)) }
 }
 
 /// The first failpoint that the held handler reported between the trigger and its release.
@@ -94,11 +98,11 @@ pub(super) fn confirm_hold(
 ) -> Receipt {
     let FiredTrigger { process, event, .. } = fired;
     let Some(hold) = holds(stages).into_iter().find(|hold| hold.process == process) else {
-        return Err(format!("{process} was not held with {event}"));
+        return Err(missing!("{process} was not held with {event}"));
     };
     let held = format!("{process} held {event} for {} ms", hold.held_us / 1000);
     if !hold.is_complete {
-        return Err(format!("{held}, but `until` was never met"));
+        return Err(mismatch!("{held}, but `until` was never met"));
     }
     let is_during_hold = |seq: u64| fired.seq < seq && seq < hold.release_seq;
     match end {
@@ -113,7 +117,7 @@ pub(super) fn confirm_hold(
                 Some((_, waiter)) => {
                     Ok(format!("{held}, while {waiter} waited for it in the database"))
                 }
-                None => Err(format!("no other process received {event} while {process} held it")),
+                None => Err(mismatch!("no other process received {event} while {process} held it")),
             }
         }
         StallEnd::AnotherAtWork => Ok(format!("{held}; then: {}", hold.until)),
@@ -122,13 +126,13 @@ pub(super) fn confirm_hold(
             if hold.held_us.saturating_mul(100)
                 < limit_ms.saturating_mul(1000 * u64::from(*percent))
             {
-                return Err(format!("{held}, less than {percent}% of {limit_ms} ms"));
+                return Err(mismatch!("{held}, less than {percent}% of {limit_ms} ms"));
             }
             Ok(format!("{held}, {percent}% of {limit_ms} ms"))
         }
         StallEnd::AfterMs(minimum_ms) => {
             if hold.held_us < u64::from(*minimum_ms).saturating_mul(1000) {
-                return Err(format!("{held}, less than {minimum_ms} ms"));
+                return Err(mismatch!("{held}, less than {minimum_ms} ms"));
             }
             Ok(format!("{held} (minimum {minimum_ms} ms)"))
         }
@@ -138,7 +142,7 @@ pub(super) fn confirm_hold(
                     && matches!(&record.event, Event::Phase { name } if name == phase)
             });
             if !has_begun {
-                return Err(format!("phase {phase} did not begin while {process} held {event}"));
+                return Err(mismatch!("phase {phase} did not begin while {process} held {event}"));
             }
             Ok(format!("{held}, into phase {phase}"))
         }

@@ -1,7 +1,7 @@
 //! Confirms an upgrade or a rollback: each container went down with one version and came back with
 //! the other. If the upgrade path expects that version to reject the data, the first must resume.
 
-use super::{Receipt, Stages, frame, restart, trigger};
+use super::{Receipt, Stages, Unconfirmed, frame, restart, trigger};
 use crate::checks::{Scope, format_count};
 use crate::evidence::History;
 use crate::evidence::event::{ContainerState, FaultStage};
@@ -26,15 +26,14 @@ pub(super) fn confirm(
     let stages_by_container =
         stages.split_inclusive(|(_, stage)| matches!(stage, FaultStage::Healed { .. }));
     for container_stages in stages_by_container {
-        let change = VersionChange::from_stages(container_stages)
-            .map_err(|reason| format!("the server {reason}"))?;
+        let change = VersionChange::from_stages(container_stages)?;
         let down_ms = change.down_ms;
         let required = spec.down_for;
         if required.to_millis(scope.ack_timeout_ms).is_none_or(|min_ms| down_ms < min_ms) {
-            return Err(format!("the server was down for {down_ms} ms, less than {required}"));
+            return Err(mismatch!("the server was down for {down_ms} ms, less than {required}"));
         }
         if is_broker && !trigger::had_work_left(change.back_seq, stages, history) {
-            return Err(format!(
+            return Err(mismatch!(
                 "the running workers had finished before broker {} was stopped",
                 change.before
             ));
@@ -59,7 +58,7 @@ struct VersionChange<'a> {
 }
 
 impl<'a> VersionChange<'a> {
-    fn from_stages(stages: &Stages<'a>) -> Result<Self, String> {
+    fn from_stages(stages: &Stages<'a>) -> Result<Self, Unconfirmed> {
         let mut down_state = None;
         let mut first_return = None;
         let mut rejection = None;
@@ -69,7 +68,9 @@ impl<'a> VersionChange<'a> {
             match stage {
                 FaultStage::ServerDown { then, .. } => down_state = Some(then),
                 FaultStage::ServerBack { told, answered: true, .. } => {
-                    return Err(format!("responded during the planned outage: {told}"));
+                    return Err(mismatch!(
+                        "the server responded during the planned outage: {told}"
+                    ));
                 }
                 FaultStage::ServerBack { down_ms, .. } => {
                     first_return.get_or_insert((seq, *down_ms));
@@ -80,33 +81,32 @@ impl<'a> VersionChange<'a> {
                 _ => {}
             }
         }
-        let down_state = down_state.ok_or("was not taken down")?;
-        let (back_seq, down_ms) = first_return.ok_or("was not brought back up")?;
+        let down_state = down_state.ok_or("the server was not taken down")?;
+        let (back_seq, down_ms) = first_return.ok_or("the server was not brought back up")?;
         let [before, after] = versions[..] else {
             let times = format_count(versions.len() as u64, "time");
-            return Err(format!("reported its version {times}, expected twice"));
+            return Err(mismatch!("the server reported its version {times}, expected twice"));
         };
         Ok(Self { down_state, back_seq, down_ms, rejection, is_restored, before, after })
     }
 
     fn confirm(&self, spec: &SwapSpec, path: &ServerUpgradePath) -> Receipt {
         let Self { down_state, down_ms, rejection, is_restored, before, after, .. } = *self;
-        let shutdown = restart::confirm_down(spec.how, down_state)
-            .map_err(|reason| format!("{before} {reason}"))?;
+        let shutdown = restart::confirm_down(before, spec.how, down_state)?;
         let target = path.version(spec.to);
         match (rejection, path.expected_outcome(spec)) {
             (Some(message), UpgradeOutcome::TakesOver) => {
-                Err(format!("{target} rejected the data from {before}: {message}"))
+                Err(mismatch!("{target} rejected the data from {before}: {message}"))
             }
             (Some(message), UpgradeOutcome::Refuses) if before == after => Ok(format!(
                 "{before} {shutdown}, {target} rejected its data as expected, and {before} resumed \
                  on that data: {message}"
             )),
-            (None, UpgradeOutcome::Refuses) => {
-                Err(format!("{target} accepted the data from {before} but should have rejected it"))
-            }
+            (None, UpgradeOutcome::Refuses) => Err(mismatch!(
+                "{target} accepted the data from {before} but should have rejected it"
+            )),
             (None, UpgradeOutcome::TakesOver) if before == after => {
-                Err(format!("the version did not change: the server restarted as {before}"))
+                Err(mismatch!("the version did not change: the server restarted as {before}"))
             }
             (None, UpgradeOutcome::TakesOver) if server_pin::matches(after, target) => {
                 let data = if is_restored { "with its data restored" } else { "on the same data" };
@@ -114,7 +114,7 @@ impl<'a> VersionChange<'a> {
                     "{before} {shutdown} and restarted as {after} after {down_ms} ms, {data}"
                 ))
             }
-            _ => Err(format!("{before} restarted as {after}, expected {target}")),
+            _ => Err(mismatch!("{before} restarted as {after}, expected {target}")),
         }
     }
 }

@@ -1,7 +1,8 @@
 //! Confirms that SIGTERM, or a Compose service's own stop signal, reached the intended process,
 //! which then exited.
 
-use super::{NO_EFFECT, Receipt, Stages, trigger};
+use super::Unconfirmed::NoEffect;
+use super::{Receipt, Stages, Unconfirmed, trigger};
 use crate::evidence::History;
 use crate::evidence::event::{Exit, FaultStage, Process};
 use crate::spec::terminate::{GRACE, TerminateSpec, signal_name};
@@ -22,7 +23,7 @@ pub(super) fn confirm_at_frame(stages: &Stages<'_>) -> Receipt {
     let shutdown = confirm_shutdown(process, stages)?;
     if release_seq < shutdown.signal_seq {
         let signal = signal_name(shutdown.signal);
-        return Err(format!("the frame was released before {signal} was sent"));
+        return Err(mismatch!("the frame was released before {signal} was sent"));
     }
     Ok(shutdown.describe())
 }
@@ -32,7 +33,7 @@ pub(super) fn confirm_step(stages: &Stages<'_>) -> Receipt {
         FaultStage::Signalled { process, .. } => Some(process),
         _ => None,
     });
-    let process = target.ok_or(NO_EFFECT)?;
+    let process = target.ok_or(NoEffect)?;
     let shutdown = confirm_shutdown(process, stages)?;
     let signal = signal_name(shutdown.signal);
     Ok(format!("{process} received {signal} and exited with {}", shutdown.exit))
@@ -57,14 +58,14 @@ impl Shutdown {
     }
 }
 
-fn confirm_shutdown(target: &Process, stages: &Stages<'_>) -> Result<Shutdown, String> {
+fn confirm_shutdown(target: &Process, stages: &Stages<'_>) -> Result<Shutdown, Unconfirmed> {
     let mut remaining = stages.iter().copied();
     let signalled = remaining.find_map(|(seq, stage)| match stage {
         FaultStage::Signalled { process, signal } if process == target => Some((seq, *signal)),
         _ => None,
     });
     let Some((signal_seq, signal)) = signalled else {
-        return Err(format!("{target} was not sent SIGTERM"));
+        return Err(missing!("{target} was not sent SIGTERM"));
     };
     let shutdown = remaining.find_map(|(_, stage)| match stage {
         FaultStage::Killed { process, signal: last_signal, exit } if process == target => {
@@ -72,5 +73,6 @@ fn confirm_shutdown(target: &Process, stages: &Stages<'_>) -> Result<Shutdown, S
         }
         _ => None,
     });
-    shutdown.ok_or_else(|| format!("{target} was not seen to exit after {}", signal_name(signal)))
+    let name = signal_name(signal);
+    shutdown.ok_or_else(|| missing!("{target} was not seen to exit after {name}"))
 }

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::{Receipt, Stages, frame, http};
+use super::Unconfirmed::NotTriggered;
+use super::{Receipt, Stages, Unconfirmed, frame, http};
 use crate::evidence::History;
 use crate::evidence::event::{CallResult, Event, FailpointHit, FaultStage, Process};
 use crate::names::{Failpoint, Operation};
@@ -41,7 +42,7 @@ pub(super) fn in_phase(phase: &str, stages: &Stages<'_>) -> Receipt {
     if stages.iter().any(|(_, stage)| matches!(stage, FaultStage::Triggered { .. })) {
         Ok(format!("phase {phase} was in progress"))
     } else {
-        Err(format!("never triggered: phase {phase} did not reach its midpoint"))
+        Err(NotTriggered(format!("phase {phase} did not reach its midpoint")))
     }
 }
 
@@ -50,7 +51,7 @@ pub(super) fn at_failpoint<'a>(
     when: &FailpointTrigger,
     stages: &Stages<'a>,
     history: &History,
-) -> Result<FiredTrigger<'a>, String> {
+) -> Result<FiredTrigger<'a>, Unconfirmed> {
     at_failpoint_of_any(&[when.worker.as_str()], when, stages, history)
 }
 
@@ -60,28 +61,28 @@ pub(super) fn at_failpoint_of_any<'a>(
     when: &FailpointTrigger,
     stages: &Stages<'a>,
     history: &History,
-) -> Result<FiredTrigger<'a>, String> {
+) -> Result<FiredTrigger<'a>, Unconfirmed> {
     let triggered = stages.iter().find_map(|&(seq, stage)| match stage {
         FaultStage::Triggered { process, point, event } => Some((seq, process, point, event)),
         _ => None,
     });
     let Some((seq, process, point, event)) = triggered else {
-        return Err(format!("never triggered: {} did not reach {}", when.worker, when.point));
+        return Err(NotTriggered(format!("{} did not reach {}", when.worker, when.point)));
     };
     let (Some(process), Some(point), Some(event)) = (process, point, event) else {
-        return Err(String::from("the trigger record lacks a worker, failpoint or event"));
+        return Err(missing!("the trigger record lacks a worker, failpoint or event"));
     };
     if !workers.iter().any(|worker| process.belongs_to(worker)) {
-        return Err(format!("triggered by {process}, not by {}", workers.join(" or ")));
+        return Err(mismatch!("triggered by {process}, not by {}", workers.join(" or ")));
     }
     // For a failpoint that workers do not know, the runner pauses them at a nearby one.
     if *point != when.point && *point != when.point.worker_failpoint() {
-        return Err(format!("triggered at {point}, not at {}", when.point));
+        return Err(mismatch!("triggered at {point}, not at {}", when.point));
     }
     if let EventRef::Ordinal(ordinal) = when.event
         && history.event_id_at(ordinal) != Some(event.as_str())
     {
-        return Err(format!("triggered by {event}, not by event {ordinal}"));
+        return Err(mismatch!("triggered by {event}, not by event {ordinal}"));
     }
     Ok(FiredTrigger { seq, process, event })
 }

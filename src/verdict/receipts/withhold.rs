@@ -14,15 +14,15 @@ pub(super) fn confirm(spec: &WithholdSpec, stages: &Stages<'_>, history: &Histor
         _ => None,
     });
     let Some((first_proof, was_absent)) = lookups.next() else {
-        return Err(format!("the absence of the {piece} was not checked"));
+        return Err(missing!("the absence of the {piece} was not checked"));
     };
     if !was_absent {
-        return Err(format!("the {piece} exists: {first_proof}"));
+        return Err(mismatch!("the {piece} exists: {first_proof}"));
     }
     // A service that is judged by its final state may create the missing piece itself.
     let may_appear = recorded_tables(history).next().is_some();
     if !may_appear && let Some((later_proof, _)) = lookups.find(|(_, is_absent)| !is_absent) {
-        return Err(format!("the {piece} exists: {later_proof}"));
+        return Err(mismatch!("the {piece} exists: {later_proof}"));
     }
     Ok(format!("the {piece} is absent: {first_proof}"))
 }
