@@ -1,5 +1,6 @@
-//! Passes the frames of a Compose project's store to the traces, the triggers and the waits. It
-//! uses only their meaning, and so serves every protocol.
+//! Handles each protocol message (frame) between a service and a store of its Compose project, such
+//! as Redis or MySQL: traces it, counts it as activity, and offers it to the faults. It uses only
+//! the parsed meaning of a frame, and so serves every protocol.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,4 +1,6 @@
-//! Connects a schedule to the proxy: frames start steps, and wait until their step releases them.
+//! Lets a chaos schedule act on the protocol messages (frames) in the proxy. A consumer's commit or
+//! ACK can start a step, and then waits until the step releases it. An active step can also make
+//! requests fail.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Validates the faults that act on frames: each frame has to exist and to support its action.
+//! Validates the faults that name a protocol message (frame), such as Kafka's `ProduceRequest`. The
+//! server's protocol must have that frame, and the fault's action must be possible on it.
 
 use super::events::{validate_event, validate_failpoint};
 use crate::names::{BrokerKind, Failpoint, Role, ServerKind};

@@ -1,4 +1,6 @@
-//! Passes the frames in the proxy to the footprints of a serial run, and to the gate of a schedule.
+//! Uses the protocol messages (frames) in the proxy to make two events overlap. A serial run logs
+//! each event's database statements. A run with a schedule holds one of those statements, while a
+//! second instance handles the other event.
 
 use super::gate_of;
 use crate::checks::state::races::Schedule;
