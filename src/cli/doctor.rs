@@ -112,7 +112,8 @@ async fn check_compose(
 }
 
 fn check_compose_version() -> Result<String, String> {
-    let version = output_of(compose_command()?.args(["version", "--short"])).unwrap_or_default();
+    let mut compose = compose_command().map_err(|error| error.to_string())?;
+    let version = output_of(compose.args(["version", "--short"])).unwrap_or_default();
     if version.starts_with("1.") {
         return Err(format!("{version} is too old; install Docker Compose 2 or newer"));
     }

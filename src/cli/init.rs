@@ -104,7 +104,7 @@ fn write_service_file(arguments: &DraftArguments) -> Result<String, String> {
     };
     let project = match compose_files.as_slice() {
         [] => Project::default(),
-        files => Project::read(files)?,
+        files => Project::read(files).map_err(|error| error.to_string())?,
     };
     let drafter = Drafter::new(&project, Path::new("."));
     let service = match &arguments.service {
@@ -182,7 +182,7 @@ fn entries_of(dir: &Path) -> Vec<PathBuf> {
 }
 
 fn named_service<'a>(project: &'a Project, name: &str) -> Result<&'a Service, String> {
-    let service = project.service(name)?;
+    let service = project.service(name).map_err(|error| error.to_string())?;
     if service.kind() != ServiceKind::Other {
         return Err(format!("`{name}` is a broker or a database: pass the consumer as --service"));
     }

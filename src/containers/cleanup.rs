@@ -53,7 +53,12 @@ pub async fn remove_dead_runs(
     engine: &DockerEngine,
     scope: CleanupScope,
 ) -> Result<CleanupSummary, EnvError> {
-    let kept = kept_runs(engine, scope).await?;
+    let kept = match scope {
+        CleanupScope::DeadRuns => {
+            BTreeSet::from_iter(runs_of_containers(engine, LABEL_KEEP).await?)
+        }
+        CleanupScope::DeadAndKeptRuns => BTreeSet::new(),
+    };
     let (summary, _) = remove_objects(engine, LABEL_RUN, scope).await?;
     kill_orphans(None);
     remove_dead_locks();
@@ -75,11 +80,7 @@ pub(crate) async fn remove_killed_run(run: &str) -> bool {
         }
         // A build counts as orphaned only after the runner's parent has reaped the runner.
         kill_orphans(Some(run));
-        if quiet_since.get().elapsed() >= QUIET_PERIOD {
-            PollOutcome::Done(())
-        } else {
-            PollOutcome::NotYet(label.clone())
-        }
+        PollOutcome::when(quiet_since.get().elapsed() >= QUIET_PERIOD, || label.clone())
     };
     wait::until("clean-up", Instant::now() + CLEANUP_TIMEOUT, POLL_INTERVAL, poll).await.is_ok()
 }
@@ -135,16 +136,6 @@ async fn remove_objects(
         }
     }
     Ok((summary, object_count))
-}
-
-async fn kept_runs(
-    engine: &DockerEngine,
-    scope: CleanupScope,
-) -> Result<BTreeSet<String>, EnvError> {
-    if scope == CleanupScope::DeadAndKeptRuns {
-        return Ok(BTreeSet::new());
-    }
-    Ok(runs_of_containers(engine, LABEL_KEEP).await?.into_iter().collect())
 }
 
 /// The run id of each container that has this label.

@@ -4,12 +4,10 @@
 use std::collections::BTreeMap;
 
 use bollard::models::ContainerCreateBody;
-use bollard::query_parameters::{
-    CreateContainerOptions, LogsOptionsBuilder, StartContainerOptions, WaitContainerOptions,
-};
-use futures_util::StreamExt;
+use bollard::query_parameters::{LogsOptionsBuilder, WaitContainerOptions};
+use futures_util::{StreamExt, TryStreamExt};
 
-use super::engine::{DockerEngine, log_text};
+use super::engine::DockerEngine;
 use super::image::{PINNED, ResolvedImage};
 use super::spec::ServerSpec;
 use crate::env::EnvError;
@@ -62,7 +60,7 @@ pub(super) async fn run_script(
         ..ContainerCreateBody::default()
     };
     let docker = engine.docker();
-    let container = docker.create_container(None::<CreateContainerOptions>, body).await?;
+    let container = docker.create_container(None, body).await?;
     let output = run_to_exit(engine, &container.id).await;
     // The output is already read, and `ackproof clean` removes a container that remains.
     let _ = engine.remove_container(&container.id).await;
@@ -71,15 +69,11 @@ pub(super) async fn run_script(
 
 async fn run_to_exit(engine: &DockerEngine, id: &str) -> Result<String, bollard::errors::Error> {
     let docker = engine.docker();
-    docker.start_container(id, None::<StartContainerOptions>).await?;
+    docker.start_container(id, None).await?;
     let mut exit = docker.wait_container(id, None::<WaitContainerOptions>);
     // A nonzero exit code arrives as an error. It is ignored, because the output explains more.
     while let Some(Ok(_)) = exit.next().await {}
     let options = LogsOptionsBuilder::new().stdout(true).stderr(true).build();
-    let mut chunks = docker.logs(id, Some(options));
-    let mut output = String::new();
-    while let Some(chunk) = chunks.next().await {
-        output.push_str(&log_text(chunk?));
-    }
-    Ok(output)
+    let chunks: Vec<_> = docker.logs(id, Some(options)).try_collect().await?;
+    Ok(chunks.iter().map(ToString::to_string).collect())
 }

@@ -16,7 +16,6 @@ use std::time::{Duration, UNIX_EPOCH};
 use bollard::Docker;
 use bollard::container::LogOutput;
 use bollard::errors::Error;
-use bollard::exec::{StartExecOptions, StartExecResults};
 use bollard::models::{ExecConfig, HostConfig, VolumeCreateRequest};
 use bollard::query_parameters::{
     LogsOptionsBuilder, RemoveContainerOptionsBuilder, RemoveVolumeOptionsBuilder,
@@ -27,6 +26,7 @@ use testcontainers::runners::AsyncRunner;
 use testcontainers::{ContainerAsync, GenericImage, ImageExt};
 
 use self::volume_holder::VolumeHolder;
+use super::output;
 use super::spec::ServerSpec;
 use crate::env::EnvError;
 use crate::env::docker::endpoint::Endpoint;
@@ -151,7 +151,11 @@ impl DockerEngine {
                 // The container may have been created even though it did not start.
                 let _ = self.remove_container(name).await;
                 self.remove_volume(name).await;
-                return Err(classify_start_error(&context, &error));
+                let message = error_chain(&error);
+                if is_port_taken(&message) {
+                    return Err(ContainerStartError::PortTaken(message));
+                }
+                return Err(EnvError::new(context, message).into());
             }
         };
         if let Some((port, _)) = spec.ports.first()
@@ -167,6 +171,12 @@ impl DockerEngine {
     pub(super) async fn remove_container(&self, id_or_name: &str) -> Result<(), Error> {
         let options = RemoveContainerOptionsBuilder::new().force(true).v(true).build();
         self.docker.remove_container(id_or_name, Some(options)).await
+    }
+
+    pub(super) async fn remove_container_or_warn(&self, id: &str) {
+        if let Err(error) = self.remove_container(id).await {
+            tracing::warn!(%error, "cannot remove a container; run `ackproof clean`");
+        }
     }
 
     pub(super) async fn remove_volume(&self, name: &str) {
@@ -232,17 +242,6 @@ fn is_port_taken(engine_message: &str) -> bool {
     phrases.iter().any(|phrase| engine_message.contains(phrase))
 }
 
-fn classify_start_error(
-    context: &str,
-    error: &testcontainers::TestcontainersError,
-) -> ContainerStartError {
-    let message = error_chain(error);
-    if is_port_taken(&message) {
-        return ContainerStartError::PortTaken(message);
-    }
-    ContainerStartError::Env(EnvError::new(context, message))
-}
-
 impl ServerContainer {
     pub fn spec(&self) -> &ServerSpec {
         &self.spec
@@ -276,25 +275,12 @@ impl ServerContainer {
         let context =
             format!("cannot run `{}` in the {} container", command.join(" "), self.spec.kind);
         let failed = |e: Error| EnvError::new(&context, e);
-        let config = ExecConfig {
-            cmd: Some(command.to_vec()),
-            attach_stdout: Some(true),
-            attach_stderr: Some(true),
-            ..ExecConfig::default()
-        };
-        let docker = &self.engine.docker;
-        let exec = docker.create_exec(self.id(), config).await.map_err(failed)?;
-        let mut bytes = Vec::new();
-        let started =
-            docker.start_exec(&exec.id, None::<StartExecOptions>).await.map_err(failed)?;
-        if let StartExecResults::Attached { mut output, .. } = started {
-            while let Some(chunk) = output.next().await {
-                bytes.extend_from_slice(&chunk.map_err(failed)?.into_bytes());
-            }
-        }
+        let config = ExecConfig { cmd: Some(command.to_vec()), ..ExecConfig::default() };
+        let (chunks, exit_code) =
+            output::exec(&self.engine.docker, self.id(), config).await.map_err(failed)?;
+        let bytes = chunks.map_err(failed)?.into_iter().flat_map(LogOutput::into_bytes).collect();
         let output = String::from_utf8(bytes).map_err(|e| EnvError::new(&context, e))?;
-        let finished = docker.inspect_exec(&exec.id).await.map_err(failed)?;
-        match finished.exit_code {
+        match exit_code {
             Some(0) => Ok(output),
             Some(code) => Err(EnvError::new(&context, format!("exit code {code}: {output}"))),
             None => Err(EnvError::new(&context, format!("no exit code: {output}"))),
@@ -303,13 +289,7 @@ impl ServerContainer {
 
     /// The last lines of the log, without stack frames, for an error message.
     pub async fn log_tail(&self, line_count: usize) -> String {
-        let tail = TAIL_LINES_READ.to_string();
-        let options = LogsOptionsBuilder::new().stdout(true).stderr(true).tail(&tail).build();
-        let mut chunks = self.engine.docker.logs(self.id(), Some(options));
-        let mut log = String::new();
-        while let Some(Ok(chunk)) = chunks.next().await {
-            log.push_str(&log_text(chunk));
-        }
+        let mut log = output::log_tail(&self.engine.docker, self.id(), TAIL_LINES_READ).await;
         if self.spec.kind == ServerKind::Postgres {
             log = StoreLogFilter::default().redact(&log);
         }
@@ -336,7 +316,7 @@ impl ServerContainer {
         let mut chunks = self.engine.docker.logs(self.id(), Some(options));
         let mut buffer = String::new();
         while let Some(chunk) = chunks.next().await {
-            buffer.push_str(&log_text(chunk.map_err(failed)?));
+            buffer.push_str(&chunk.map_err(failed)?.to_string());
             if let Some(line) = first_line_with(&buffer, self.spec.full_disk) {
                 return Ok(Some(line));
             }
@@ -357,7 +337,7 @@ impl ServerContainer {
         let mut file = std::fs::File::create(path).map_err(|e| failed(&e))?;
         let mut filter = StoreLogFilter::default();
         while let Some(chunk) = chunks.next().await {
-            let text = log_text(chunk.map_err(|e| failed(&e))?);
+            let text = chunk.map_err(|e| failed(&e))?.to_string();
             let redacted = if self.spec.kind == ServerKind::Postgres {
                 filter.redact(&text)
             } else {
@@ -401,10 +381,6 @@ impl ServerContainer {
 fn first_line_with(log: &str, phrases: &[&str]) -> Option<String> {
     let line = log.lines().find(|line| phrases.iter().any(|phrase| line.contains(phrase)))?;
     Some(line.trim().chars().take(MAX_LINE_CHARS).collect())
-}
-
-pub(super) fn log_text(chunk: LogOutput) -> String {
-    String::from_utf8_lossy(&chunk.into_bytes()).into_owned()
 }
 
 fn tail_without_stack_frames(log: &str, line_count: usize) -> String {

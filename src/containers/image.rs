@@ -41,6 +41,18 @@ pub struct ResolvedImage {
     pub source: &'static str,
 }
 
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ImageError {
+    #[error("{mismatch} and cannot execute it (replace it with an image for {native})")]
+    Architecture { mismatch: String, native: String },
+    #[error("{error} ({credentials})")]
+    Pull { error: Box<bollard::errors::Error>, credentials: String },
+    #[error("{pull}; {listing}; or pin a full version")]
+    ReleaseLine { pull: Box<ImageError>, listing: EnvError },
+    #[error(transparent)]
+    Env(#[from] EnvError),
+}
+
 /// Names of the images that a choice allows, in the order in which they are tried.
 pub fn candidate_names(spec: &ServerSpec, choice: ImageChoice) -> Vec<String> {
     let upstream = upstream_name(spec);
@@ -116,14 +128,16 @@ async fn pull_upstream(
     engine: &DockerEngine,
     spec: &ServerSpec,
     name: &str,
-) -> Result<String, String> {
+) -> Result<String, ImageError> {
     let Err(error) = pull(engine, name, None).await else { return Ok(name.to_owned()) };
-    let newest = releases::newest_of_line(spec.kind, &spec.pin).await;
-    let newest = newest.map_err(|reason| format!("{error}; {reason}; or pin a full version"))?;
-    let Some(newest) = newest else { return Err(error) };
+    let newest = match releases::newest_of_line(spec.kind, &spec.pin).await {
+        Ok(Some(newest)) => newest,
+        Ok(None) => return Err(error),
+        Err(listing) => return Err(ImageError::ReleaseLine { pull: Box::new(error), listing }),
+    };
     let Some(repository) = name.strip_suffix(spec.pin.as_str()) else { return Err(error) };
     let image = find_or_pull(engine, &format!("{repository}{newest}"), "upstream", None).await;
-    image.map(|image| image.name).map_err(|error| error.to_string())
+    Ok(image?.name)
 }
 
 /// What the user can do when neither a pull nor a build has produced an image.
@@ -153,7 +167,7 @@ pub(super) async fn find_or_pull(
     other_platform: Option<&str>,
 ) -> Result<ResolvedImage, EnvError> {
     let failed = |reason: String| EnvError::new(format!("image {name} is not available"), reason);
-    if let Some(image) = find(engine, name, source).await.map_err(failed)? {
+    if let Some(image) = find(engine, name, source).await.map_err(|e| failed(e.to_string()))? {
         return Ok(image);
     }
     let mut pulled = pull(engine, name, None).await;
@@ -161,7 +175,7 @@ pub(super) async fn find_or_pull(
         pulled = pull(engine, name, other_platform).await;
     }
     pulled.map_err(|e| failed(format!("pull failed: {e}")))?;
-    let image = find(engine, name, source).await.map_err(failed)?;
+    let image = find(engine, name, source).await.map_err(|e| failed(e.to_string()))?;
     image.ok_or_else(|| failed("the image is missing after a successful pull".to_owned()))
 }
 
@@ -177,7 +191,8 @@ async fn find_candidate(
     source: &'static str,
     failures: &mut Vec<String>,
 ) -> Option<ResolvedImage> {
-    find(engine, name, source).await.unwrap_or_else(|reason| {
+    find(engine, name, source).await.unwrap_or_else(|error| {
+        let reason = error.to_string();
         if !failures.contains(&reason) {
             failures.push(reason);
         }
@@ -190,7 +205,7 @@ pub(super) async fn find(
     engine: &DockerEngine,
     name: &str,
     source: &'static str,
-) -> Result<Option<ResolvedImage>, String> {
+) -> Result<Option<ResolvedImage>, ImageError> {
     let Ok(image) = engine.docker().inspect_image(name).await else { return Ok(None) };
     platform::check(engine, name, image.architecture.as_deref().unwrap_or_default()).await?;
     let pinned_digest = name.split_once('@').map_or("", |(_, digest)| digest);

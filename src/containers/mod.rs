@@ -11,5 +11,7 @@ pub mod engine;
 #[cfg(feature = "servers")]
 pub mod image;
 #[cfg(feature = "servers")]
+mod output;
+#[cfg(feature = "servers")]
 pub(crate) mod server_logs;
 pub mod spec;

@@ -31,10 +31,7 @@ pub(crate) struct DockerConnection {
 impl DockerConnection {
     /// Connects to the engine of `DOCKER_HOST` or of the Docker context, or else to the local one.
     pub(crate) async fn open() -> Result<Self, EnvError> {
-        let failed = |reason: String| EnvError::new("cannot connect to Docker", reason);
-        let endpoint = Endpoint::current().map_err(failed)?;
-        let (docker, version) = connect(&endpoint, CONNECT_TIMEOUT).await.map_err(failed)?;
-        Ok(Self { docker, version, endpoint })
+        connect(&Endpoint::current()?, CONNECT_TIMEOUT).await
     }
 }
 
@@ -52,22 +49,26 @@ pub(crate) fn error_chain(error: &dyn std::error::Error) -> String {
     message
 }
 
-/// Returns a client and the engine's version.
-async fn connect(endpoint: &Endpoint, timeout: Duration) -> Result<(Docker, String), String> {
+async fn connect(endpoint: &Endpoint, timeout: Duration) -> Result<DockerConnection, EnvError> {
     let reason = match tokio::time::timeout(timeout, handshake(endpoint)).await {
         Ok(Ok(connected)) => return Ok(connected),
         Ok(Err(error)) => error_chain(&error),
         Err(_) => format!("no response within {timeout:?}"),
     };
-    Err(format!("{endpoint}: {reason}; {}", remedy(endpoint, &reason)))
+    Err(connection_error(format!("{endpoint}: {reason}; {}", remedy(endpoint, &reason))))
 }
 
-async fn handshake(endpoint: &Endpoint) -> Result<(Docker, String), Error> {
+fn connection_error(reason: impl std::fmt::Display) -> EnvError {
+    EnvError::new("cannot connect to Docker", reason)
+}
+
+async fn handshake(endpoint: &Endpoint) -> Result<DockerConnection, Error> {
     // Engines refuse API versions that are too old or too new for them.
     let docker = client(endpoint)?.negotiate_version().await?;
     let response = docker.version().await?;
     let version = response.version.unwrap_or_default();
-    Ok((docker, format!("{version} (API {})", response.api_version.unwrap_or_default())))
+    let version = format!("{version} (API {})", response.api_version.unwrap_or_default());
+    Ok(DockerConnection { docker, version, endpoint: endpoint.clone() })
 }
 
 fn client(endpoint: &Endpoint) -> Result<Docker, Error> {
@@ -127,7 +128,10 @@ mod tests {
         std::fs::write(folder.path().join("ca.pem"), "").expect("written");
         for (certificates, fix) in [(None, "DOCKER_HOST"), (Some(folder.path()), "key.pem")] {
             endpoint.certificates = certificates.map(std::path::Path::to_path_buf);
-            let error = connect(&endpoint, Duration::from_millis(50)).await.expect_err("silent");
+            let error = connect(&endpoint, Duration::from_millis(50))
+                .await
+                .expect_err("silent")
+                .to_string();
             assert!(error.contains("no response within 50ms") && error.contains(fix), "{error}");
         }
     }

@@ -1,8 +1,8 @@
 //! Measures the runner's scheduling delay and the machine's load, so that overload is not blamed on
 //! the subject.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
@@ -16,13 +16,7 @@ const MIN_GAP: Duration = Duration::from_micros(MIN_GAP_US);
 /// run's tasks do not delay it.
 #[derive(Debug)]
 pub struct HealthMonitor {
-    shared: Arc<Shared>,
-}
-
-#[derive(Debug)]
-struct Shared {
-    stop: AtomicBool,
-    gaps: Mutex<Vec<TickGap>>,
+    gaps: Arc<Mutex<Vec<TickGap>>>,
 }
 
 /// A late tick, which means that the runner was not scheduled for a while.
@@ -36,38 +30,32 @@ pub struct TickGap {
 
 impl HealthMonitor {
     pub fn start() -> Self {
-        let shared =
-            Arc::new(Shared { stop: AtomicBool::new(false), gaps: Mutex::new(Vec::new()) });
-        let for_thread = Arc::clone(&shared);
+        let gaps = Arc::new(Mutex::new(Vec::new()));
+        let for_thread = Arc::downgrade(&gaps);
         let builder = thread::Builder::new().name(String::from("health"));
         if let Err(error) = builder.spawn(move || record_gaps(&for_thread)) {
             tracing::warn!(%error, "cannot start the health monitor thread");
         }
-        Self { shared }
+        Self { gaps }
     }
 
     /// The gaps that ended at or after `since`, in order.
     pub fn gaps_since(&self, since: Instant) -> Vec<TickGap> {
-        let gaps = self.shared.gaps.lock().unwrap_or_else(PoisonError::into_inner);
+        let gaps = self.gaps.lock().unwrap_or_else(PoisonError::into_inner);
         gaps.iter().filter(|gap| gap.ended >= since).copied().collect()
     }
 }
 
-impl Drop for HealthMonitor {
-    fn drop(&mut self) {
-        self.shared.stop.store(true, Ordering::Relaxed);
-    }
-}
-
-fn record_gaps(shared: &Shared) {
+/// Ends when the monitor is dropped.
+fn record_gaps(gaps: &Weak<Mutex<Vec<TickGap>>>) {
     let mut last_tick = Instant::now();
-    while !shared.stop.load(Ordering::Relaxed) {
+    while let Some(gaps) = gaps.upgrade() {
         crate::wait::sleep_blocking(TICK_INTERVAL);
         let now = Instant::now();
         let length = now.duration_since(last_tick).saturating_sub(TICK_INTERVAL);
         if length >= MIN_GAP {
             let gap = TickGap { ended: now, length };
-            shared.gaps.lock().unwrap_or_else(PoisonError::into_inner).push(gap);
+            gaps.lock().unwrap_or_else(PoisonError::into_inner).push(gap);
         }
         last_tick = now;
     }
@@ -88,7 +76,6 @@ pub fn steal_ticks() -> u64 {
 }
 
 /// The time since boot in which CPUs were idle, in clock ticks.
-#[cfg(feature = "servers")]
 pub(crate) fn idle_ticks() -> Option<u64> {
     const IDLE_AND_IOWAIT_COLUMNS: [usize; 2] = [4, 5];
     cpu_ticks(&IDLE_AND_IOWAIT_COLUMNS)
@@ -101,20 +88,20 @@ fn cpu_ticks(columns: &[usize]) -> Option<u64> {
     columns.iter().map(|column| fields.get(*column)?.parse::<u64>().ok()).sum()
 }
 
-#[cfg(feature = "servers")]
 pub(crate) fn cpu_count() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// The peak resident memory of this process in MiB, or 0 if it is unavailable.
 pub fn peak_memory_mb() -> u64 {
-    fs::read_to_string("/proc/self/status")
-        .ok()
-        .and_then(|text| {
-            let line = text.lines().find(|line| line.starts_with("VmHWM:"))?;
-            line.split_whitespace().nth(1)?.parse::<u64>().ok()
-        })
-        .map_or(0, |kib| kib / 1024)
+    peak_memory_kib(Path::new("/proc/self")).map_or(0, |kib| kib / 1024)
+}
+
+/// The peak resident memory of the process with this folder in `/proc`.
+pub(crate) fn peak_memory_kib(folder: &Path) -> Option<u64> {
+    let status = fs::read_to_string(folder.join("status")).ok()?;
+    let value = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
+    value.split_whitespace().next()?.parse().ok()
 }
 
 #[cfg(not(test))]

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::EnvError;
 use crate::names::syntax::is_image_reference;
 use crate::reports::junit::TestNaming;
 
@@ -89,7 +90,7 @@ impl ServerSettings {
             problems
                 .push(format!("{REGISTRY}={text:?}: expected a registry, such as 127.0.0.1:5000"));
         }
-        problems.extend(parse_junit_names(value_of(JUNIT_NAMES)).err());
+        problems.extend(parse_junit_names(value_of(JUNIT_NAMES)).err().map(|e| e.to_string()));
         if !problems.is_empty() {
             return Err(problems);
         }
@@ -100,11 +101,12 @@ impl ServerSettings {
 }
 
 /// Parses the value of [`JUNIT_NAMES`].
-pub(crate) fn parse_junit_names(value: Option<String>) -> Result<TestNaming, String> {
+pub(crate) fn parse_junit_names(value: Option<String>) -> Result<TestNaming, EnvError> {
     let Some(text) = value.filter(|text| !text.is_empty()) else {
         return Ok(TestNaming::Versioned);
     };
-    text.parse::<TestNaming>().map_err(|expected| format!("{JUNIT_NAMES}={text:?}: {expected}"))
+    let invalid = |expected| EnvError::new(format!("{JUNIT_NAMES}={text:?}"), expected);
+    text.parse::<TestNaming>().map_err(invalid)
 }
 
 /// The directory in a variable. It is made absolute, because child processes have other working

@@ -23,7 +23,7 @@ use self::log_file::LogFile;
 use self::log_times::LogTimes;
 use super::calls::{Reply, parse_reply};
 use super::protocol::{FromWorker, LINE_BYTES_MAX, ToWorker, parse_message};
-use crate::env::EnvError;
+use crate::env::{EnvError, health};
 use crate::evidence::event::trace::Stream;
 use crate::evidence::event::{Exit, Process};
 use crate::evidence::secrets::redact_log;
@@ -106,13 +106,13 @@ impl LiveWorker {
         on_started: impl FnOnce(u32) + Send,
     ) -> Result<Self, EnvError> {
         let context = format!("worker {process}");
-        let error = |e: &dyn std::fmt::Display| EnvError::new(&context, e);
+        let error = |e: std::io::Error| EnvError::new(&context, e);
         let OutputConfig { said: sender, claims_max: limit, log } = output;
         let stdout_log = match limit {
             Some(_) => None,
-            None => Some(LogFile::create(&log.with_extension("stdout")).map_err(|e| error(&e))?),
+            None => Some(LogFile::create(&log.with_extension("stdout")).map_err(error)?),
         };
-        let stderr_log = LogFile::create(log).map_err(|e| error(&e))?;
+        let stderr_log = LogFile::create(log).map_err(error)?;
         let mut log_times = vec![(Stream::Stderr, stderr_log.times.clone())];
         log_times.extend(stdout_log.iter().map(|file| (Stream::Stdout, file.times.clone())));
         let tag = format!("{tag_prefix}/{process}");
@@ -120,7 +120,7 @@ impl LiveWorker {
         let started = spawner.spawn(program).await?;
         let pid = started.process.pid();
         let _group = TaggedGroup::new(pid, &tag);
-        let signals = started.process.signal_handle().map_err(|e| error(&e))?;
+        let signals = started.process.signal_handle().map_err(error)?;
         let container_stop_signal = processes::stop_signal(&tag).filter(|_| limit.is_none());
         on_started(pid);
 
@@ -274,12 +274,7 @@ impl LiveWorker {
 
     /// The kernel discards this figure when the process exits, so it is read before the signal.
     fn record_peak_memory(&self) {
-        let status = std::fs::read_to_string(processes::folder_of(self.pid).join("status"));
-        let peak = status
-            .unwrap_or_default()
-            .lines()
-            .find_map(|line| line.strip_prefix("VmHWM:")?.split_whitespace().next()?.parse().ok());
-        if let Some(peak) = peak {
+        if let Some(peak) = health::peak_memory_kib(&processes::folder_of(self.pid)) {
             let _ = self.peak_memory_kib.set(peak);
         }
     }

@@ -24,7 +24,7 @@ fn pattern(text: &str) -> Regex {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum PropertiesError {
+pub(crate) enum PropertiesError {
     #[error(transparent)]
     Escape(#[from] InvalidEscape),
     #[error("`bootstrap.servers` is missing or invalid; set it to HOST:PORT")]

@@ -9,9 +9,10 @@ use tokio_rustls::TlsConnector;
 
 use super::client_properties::{ClientProperties, PropertiesError, is_properties};
 use super::cluster_spelling::respell;
+use super::error::ClusterError;
 use super::scram::KeyCache;
 use super::transport::{self, Address};
-use super::truststore::{self, Certificates, TruststoreError};
+use super::truststore::{self, Certificates};
 use crate::evidence::secrets;
 use crate::names::BrokerKind;
 use crate::names::encoding::decode;
@@ -23,7 +24,7 @@ use crate::suite::pins::is_pin;
 pub(crate) const DEFAULT_TENANT: &str = "public";
 const DEFAULT_PREFIX: &str = "ap-";
 /// Leaves room for the rest of a topic's name, which can have 249 bytes.
-const MAX_PREFIX_BYTES: usize = 100;
+pub(super) const MAX_PREFIX_BYTES: usize = 100;
 /// What a client's properties do not say about their cluster.
 const ASSUMED_CLUSTER: &str = "{broker: kafka, vendor: unknown vendor, version: 4.3.1}";
 
@@ -115,24 +116,22 @@ pub(crate) struct Cluster {
 
 impl ClusterFile {
     /// Opens no file or variable of a credential, so that `plan` works without them.
-    pub(crate) fn read(path: &Path) -> Result<Self, String> {
-        let bytes = std::fs::read(path).map_err(|error| error.to_string())?;
-        let text = decode(&bytes)?;
+    pub(crate) fn read(path: &Path) -> Result<Self, ClusterError> {
+        let text = read_text(path)?;
         if is_properties(&text) {
             let mut file = Self { is_assumed: true, ..Self::parse(ASSUMED_CLUSTER)? };
-            file.add_properties(&text, path).map_err(|error| error.to_string())?;
+            file.add_properties(&text, path)?;
             return Ok(file);
         }
         let mut file = Self::parse(&text)?;
         if let Some(name) = &file.properties_file {
             let path = path.with_file_name(name);
-            let in_file = |problem: String| format!("{}: {problem}", path.display());
-            let bytes = std::fs::read(&path).map_err(|error| in_file(error.to_string()))?;
-            let text = decode(&bytes).map_err(in_file)?;
-            file.add_properties(&text, &path).map_err(|error| in_file(error.to_string()))?;
+            let in_file = |error| ClusterError::InFile(path.clone(), Box::new(error));
+            let text = read_text(&path).map_err(in_file)?;
+            file.add_properties(&text, &path).map_err(|error| in_file(error.into()))?;
         }
         if file.address.is_empty() {
-            return Err("`address` is missing; set it to HOST:PORT of a broker".into());
+            return Err(ClusterError::NoAddress);
         }
         Ok(file)
     }
@@ -165,42 +164,39 @@ impl ClusterFile {
         Ok(())
     }
 
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let file: Self = parse_document_with_line(&respell(text))?;
+    pub(super) fn parse(text: &str) -> Result<Self, ClusterError> {
+        let file: Self = parse_document_with_line(&respell(text)).map_err(ClusterError::Syntax)?;
         if !file.address.is_empty() {
             file.parse_bootstrap_addresses()?;
         }
         file.check_broker_keys()?;
         if !is_pin(&file.version) {
-            let version = &file.version;
-            return Err(format!("invalid version `{version}`: expected a release, such as 4.3.1"));
+            return Err(ClusterError::Version(file.version));
         }
         if file.vendor.trim().is_empty() {
-            return Err("`vendor` is empty; name the product, such as Apache Kafka".into());
+            return Err(ClusterError::NoVendor);
         }
         if file.tls == Some(false) && file.ca_file.is_some() {
-            return Err("`ca_file` has no effect with `tls: false`; remove one of them".into());
+            return Err(ClusterError::UnusedCaFile);
         }
         if let Some(sasl) = &file.sasl
             && sasl.password_env.is_some() == sasl.password_file.is_some()
         {
-            return Err("`sasl` needs exactly one of `password_env` and `password_file`".into());
+            return Err(ClusterError::PasswordSources);
         }
         if file.token_env.is_some() && file.token_file.is_some() {
-            return Err("set only one of `token_env` and `token_file`".into());
+            return Err(ClusterError::TokenSources);
         }
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_=:.".contains(c);
         if let Some(tenant) = &file.tenant
             && (tenant.trim_matches('.').is_empty() || !tenant.chars().all(is_allowed))
         {
-            return Err(format!("invalid tenant `{tenant}`: use letters, digits and -_=:."));
+            return Err(ClusterError::Tenant(tenant.clone()));
         }
         let prefix = file.prefix();
         let is_name = prefix.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
         if !is_name || !(1..=MAX_PREFIX_BYTES).contains(&prefix.len()) {
-            return Err(format!(
-                "invalid prefix `{prefix}`: use 1 to {MAX_PREFIX_BYTES} letters, digits and -_."
-            ));
+            return Err(ClusterError::Prefix(prefix.to_owned()));
         }
         if file.broker == BrokerKind::Pulsar {
             file.parse_admin_address()?;
@@ -208,7 +204,7 @@ impl ClusterFile {
         Ok(file)
     }
 
-    fn check_broker_keys(&self) -> Result<(), String> {
+    fn check_broker_keys(&self) -> Result<(), ClusterError> {
         let keys = [
             ("properties_file", BrokerKind::Kafka, self.properties_file.is_some()),
             ("sasl", BrokerKind::Kafka, self.sasl.is_some()),
@@ -219,7 +215,7 @@ impl ClusterFile {
             ("token_file", BrokerKind::Pulsar, self.token_file.is_some()),
         ];
         match keys.into_iter().find(|(_, broker, is_set)| *is_set && *broker != self.broker) {
-            Some((key, broker, _)) => Err(format!("`{key}` applies only to {broker}; remove it")),
+            Some((key, broker, _)) => Err(ClusterError::OtherBroker { key, broker }),
             None => Ok(()),
         }
     }
@@ -233,17 +229,16 @@ impl ClusterFile {
         self.tenant.as_deref().unwrap_or(DEFAULT_TENANT)
     }
 
-    fn parse_bootstrap_addresses(&self) -> Result<Vec<Address>, String> {
+    fn parse_bootstrap_addresses(&self) -> Result<Vec<Address>, ClusterError> {
         self.address.split(',').map(|address| Address::parse(address.trim())).collect()
     }
 
-    pub(crate) fn parse_admin_address(&self) -> Result<Address, String> {
-        let missing = "`admin_address` is missing; set it to HOST:PORT of the admin REST API";
-        Address::parse(self.admin_address.as_deref().ok_or(missing)?)
+    pub(crate) fn parse_admin_address(&self) -> Result<Address, ClusterError> {
+        Address::parse(self.admin_address.as_deref().ok_or(ClusterError::NoAdminAddress)?)
     }
 
     /// The system's certificates count only if the user names none.
-    fn trusted_certificates(&self, directory: &Path) -> Result<Certificates, TruststoreError> {
+    fn trusted_certificates(&self, directory: &Path) -> Result<Certificates, ClusterError> {
         match (&self.ca_file, &self.inline_certificates) {
             (Some(path), _) => truststore::read(&directory.join(path)),
             (None, Some(certificates)) => Ok(certificates.clone()),
@@ -252,7 +247,7 @@ impl ClusterFile {
     }
 
     /// Loads the files, relative to `directory`, and registers the secret for redaction.
-    pub(crate) fn load(self, directory: &Path) -> Result<Cluster, String> {
+    pub(crate) fn load(self, directory: &Path) -> Result<Cluster, ClusterError> {
         let source = match &self.sasl {
             Some(sasl) => (&sasl.password_env, &sasl.password_file),
             None => (&self.token_env, &self.token_file),
@@ -263,7 +258,7 @@ impl ClusterFile {
             (None, Some(path)) => {
                 let path = directory.join(path);
                 let text = std::fs::read_to_string(&path)
-                    .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+                    .map_err(|source| ClusterError::Unreadable { path: path.clone(), source })?;
                 Some(credential(&path.to_string_lossy(), text)?)
             }
             (None, None) => match self.sasl.as_ref().and_then(|sasl| sasl.inline_password.as_ref())
@@ -273,8 +268,7 @@ impl ClusterFile {
             },
         };
         let tls = if self.tls.unwrap_or(true) {
-            let trusted =
-                self.trusted_certificates(directory).map_err(|error| error.to_string())?;
+            let trusted = self.trusted_certificates(directory)?;
             Some(transport::tls_connector(trusted)?)
         } else {
             None
@@ -289,10 +283,14 @@ impl ClusterFile {
     }
 }
 
-fn credential(source: &str, text: String) -> Result<String, String> {
+fn read_text(path: &Path) -> Result<String, ClusterError> {
+    decode(&std::fs::read(path)?).map_err(ClusterError::Syntax)
+}
+
+fn credential(source: &str, text: String) -> Result<String, ClusterError> {
     let secret = text.trim_end_matches(['\r', '\n']);
     if secret.is_empty() || secret.contains(char::is_control) {
-        return Err(format!("no valid credential in {source}; set it to one line of text"));
+        return Err(ClusterError::Credential(source.to_owned()));
     }
     secrets::register(secret);
     Ok(secret.to_owned())

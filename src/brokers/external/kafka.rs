@@ -4,9 +4,10 @@ use std::io::{Error, Result};
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::ResponseError;
+use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{
-    MetadataRequest, MetadataResponse, RequestHeader, ResponseHeader, SaslAuthenticateRequest,
-    SaslHandshakeRequest,
+    MetadataRequest, RequestHeader, ResponseHeader, SaslAuthenticateRequest, SaslHandshakeRequest,
+    TopicName,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 
@@ -28,17 +29,17 @@ pub(crate) async fn connect(cluster: &Cluster, address: &Address) -> Result<Stre
 /// The brokers that the one at `address` advertises.
 pub(crate) async fn list_brokers(cluster: &Cluster, address: &Address) -> Result<Vec<Address>> {
     let mut stream = connect(cluster, address).await?;
-    let request = MetadataRequest::default().with_topics(Some(Vec::new()));
-    let response = fetch_metadata(&mut stream, request).await?;
+    let response = send_request(&mut stream, metadata_request(Some(&[])), 4).await?;
     response.brokers.iter().map(|broker| Address::advertised(&broker.host, broker.port)).collect()
 }
 
-/// Never creates a topic.
-pub(crate) async fn fetch_metadata(
-    stream: &mut Stream,
-    request: MetadataRequest,
-) -> Result<MetadataResponse> {
-    send_request(stream, request.with_allow_auto_topic_creation(false), 4).await
+/// Never creates a topic. `None` asks for all of them.
+pub(crate) fn metadata_request(topics: Option<&[String]>) -> MetadataRequest {
+    let by_name = |name: &String| {
+        MetadataRequestTopic::default().with_name(Some(TopicName(name.clone().into())))
+    };
+    let topics = topics.map(|names| names.iter().map(by_name).collect());
+    MetadataRequest::default().with_topics(topics).with_allow_auto_topic_creation(false)
 }
 
 pub(crate) async fn send_request<R: Request>(
@@ -57,10 +58,28 @@ pub(crate) fn encode_request<R: Request>(request: &R, version: i16) -> Result<By
         .with_request_api_key(R::KEY)
         .with_request_api_version(version)
         .with_client_id(Some(StrBytes::from_static_str("ackproof-gateway")));
+    encode_frame(&header, request, version)
+}
+
+/// A request or a response, without the length prefix.
+pub(crate) fn encode_frame<M: Encodable + HeaderVersion>(
+    header: &impl Encodable,
+    body: &M,
+    version: i16,
+) -> Result<BytesMut> {
     let mut frame = BytesMut::new();
-    header.encode(&mut frame, R::header_version(version)).map_err(Error::other)?;
-    request.encode(&mut frame, version).map_err(Error::other)?;
+    header.encode(&mut frame, M::header_version(version)).map_err(Error::other)?;
+    body.encode(&mut frame, version).map_err(Error::other)?;
     Ok(frame)
+}
+
+/// `None` for any other request. The frame has no length prefix.
+pub(crate) fn decode_request<R: Request>(frame: &[u8]) -> Option<(RequestHeader, R)> {
+    let after_key = frame.strip_prefix(&R::KEY.to_be_bytes())?;
+    let version = i16::from_be_bytes(*after_key.first_chunk()?);
+    let mut rest = Bytes::copy_from_slice(frame);
+    let header = RequestHeader::decode(&mut rest, R::header_version(version)).ok()?;
+    Some((header, R::decode(&mut rest, version).ok()?))
 }
 
 pub(crate) fn decode_response<M: Decodable + HeaderVersion>(

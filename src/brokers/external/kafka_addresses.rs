@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::io::{Error, Result};
 use std::sync::Mutex;
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Buf, Bytes};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
     ApiKey, ApiVersionsResponse, DescribeClusterResponse, FetchResponse, FindCoordinatorResponse,
@@ -15,7 +15,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, StrBytes};
 
 use super::gateway::locked;
-use super::kafka::decode_response;
+use super::kafka::{decode_response, encode_frame};
 use super::transport::Address;
 
 /// The responses that contain addresses, with the newest version that can be decoded.
@@ -134,8 +134,5 @@ fn edit<M: Decodable + Encodable + HeaderVersion + Clone + PartialEq>(
     if body == original {
         return Ok(frame);
     }
-    let mut edited = BytesMut::new();
-    header.encode(&mut edited, M::header_version(version)).map_err(Error::other)?;
-    body.encode(&mut edited, version).map_err(Error::other)?;
-    Ok(edited.freeze())
+    Ok(encode_frame(&header, &body, version)?.freeze())
 }

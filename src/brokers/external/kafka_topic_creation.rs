@@ -2,8 +2,9 @@
 //! runner's own brokers. A broker creates a topic only for a Metadata request that allows it.
 
 use bytes::{Bytes, BytesMut};
-use kafka_protocol::messages::{ApiKey, MetadataRequest, RequestHeader};
-use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion};
+use kafka_protocol::messages::MetadataRequest;
+
+use super::kafka::{decode_request, encode_frame};
 
 /// Older Metadata requests always allow the creation.
 pub(super) const FIRST_VERSION_WITH_FLAG: i16 = 4;
@@ -11,25 +12,13 @@ pub(super) const FIRST_VERSION_WITH_FLAG: i16 = 4;
 /// Clears `allow_auto_topic_creation`. Any other request is returned unchanged: if the broker then
 /// creates a withheld topic, the fault is not confirmed.
 pub(super) fn forbid_topic_creation(frame: Bytes) -> Bytes {
-    with_flag_cleared(frame.clone()).unwrap_or(frame)
-}
-
-fn with_flag_cleared(mut frame: Bytes) -> Option<Bytes> {
-    let key = i16::from_be_bytes(frame.get(0..2)?.try_into().ok()?);
-    let version = i16::from_be_bytes(frame.get(2..4)?.try_into().ok()?);
-    if key != ApiKey::Metadata as i16 || version < FIRST_VERSION_WITH_FLAG {
-        return None;
+    let Some((header, request)) = decode_request::<MetadataRequest>(&frame) else { return frame };
+    let version = header.request_api_version;
+    if version < FIRST_VERSION_WITH_FLAG || !request.allow_auto_topic_creation {
+        return frame;
     }
-    let header_version = MetadataRequest::header_version(version);
-    let header = RequestHeader::decode(&mut frame, header_version).ok()?;
-    let request = MetadataRequest::decode(&mut frame, version).ok()?;
-    if !request.allow_auto_topic_creation {
-        return None;
-    }
-    let mut edited = BytesMut::new();
-    header.encode(&mut edited, header_version).ok()?;
-    request.with_allow_auto_topic_creation(false).encode(&mut edited, version).ok()?;
-    Some(edited.freeze())
+    let request = request.with_allow_auto_topic_creation(false);
+    encode_frame(&header, &request, version).map_or(frame, BytesMut::freeze)
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use super::cluster_file::Cluster;
 use super::gateway::{Route, Traffic};
 use super::transport::{self, Address, Stream};
 use crate::wire::protobuf::{self, Value};
+use crate::wire::pulsar::encode_command;
 
 // Command types. Each is also the number of its field in `BaseCommand`.
 const CONNECT: u64 = 2;
@@ -135,8 +136,6 @@ pub(super) fn decode(frame: &[u8]) -> Option<(u64, Fields<'_>)> {
 }
 
 pub(super) fn encode(kind: u64, fields: &[(u64, Value<'_>)]) -> Bytes {
-    let command = protobuf::encode_fields(fields);
-    let base = protobuf::encode_fields(&[(1, Value::Number(kind)), (kind, Value::Bytes(&command))]);
-    let length = (base.len() as u32).to_be_bytes();
-    Bytes::from([length.as_slice(), base.as_slice()].concat())
+    // The transport adds the length of the frame.
+    Bytes::from(encode_command(kind, fields)).slice(4..)
 }

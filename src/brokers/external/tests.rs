@@ -40,7 +40,7 @@ fn invalid_cluster_files_are_rejected_without_echoing_credentials() {
         (PULSAR, "staging", "public/default", "invalid tenant"),
     ] {
         ClusterFile::parse(file).unwrap();
-        let error = ClusterFile::parse(&file.replace(from, to)).unwrap_err();
+        let error = ClusterFile::parse(&file.replace(from, to)).unwrap_err().to_string();
         assert!(error.contains(message) && !error.contains("hunter2"), "{to}: {error}");
     }
 }

@@ -12,6 +12,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
 
+use super::error::ClusterError;
 use super::truststore::Certificates;
 
 /// Time limit of a connection attempt, and of each of the gateway's own requests.
@@ -30,7 +31,7 @@ pub(crate) struct Address {
 }
 
 impl Address {
-    pub(crate) fn parse(text: &str) -> std::result::Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> std::result::Result<Self, ClusterError> {
         let parsed = text.rsplit_once(':').and_then(|(host, port)| {
             let host = host.trim_matches(['[', ']']);
             ServerName::try_from(host).ok()?;
@@ -39,9 +40,9 @@ impl Address {
         });
         parsed.ok_or_else(|| {
             if text.contains('@') {
-                String::from("invalid address: expected HOST:PORT without credentials")
+                ClusterError::AddressWithLogin
             } else {
-                format!("invalid address `{text}`: expected HOST:PORT without a scheme")
+                ClusterError::Address(text.to_owned())
             }
         })
     }
@@ -62,15 +63,16 @@ impl fmt::Display for Address {
     }
 }
 
-pub(super) fn tls_connector(trusted: Certificates) -> std::result::Result<TlsConnector, String> {
+pub(super) fn tls_connector(
+    trusted: Certificates,
+) -> std::result::Result<TlsConnector, ClusterError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trusted);
     if roots.is_empty() {
-        return Err("no CA certificate found; set `ca_file` to a PEM file that has one".into());
+        return Err(ClusterError::NoCertificate);
     }
     let config = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(|error| error.to_string())?
+        .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();
     Ok(TlsConnector::from(Arc::new(config)))

@@ -6,6 +6,7 @@ use rdkafka::error::RDKafkaErrorCode;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
 use super::client::TopicState;
+use super::request::RequestError;
 use super::{KafkaObserver, admin_options, broker_error, members, offsets};
 use crate::brokers::{AdminOutcome, BrokerError, UnitNames, confirm_rewind};
 use crate::names::TopicRole;
@@ -45,7 +46,7 @@ impl KafkaObserver {
     ) -> Result<AdminOutcome, BrokerError> {
         let topic = names.topic(role);
         let partitions = self.partition_count(topic).await?.unwrap_or(0).unsigned_abs();
-        let failed = |error: String| broker_error("rewind a group", &error);
+        let failed = |error: RequestError| broker_error("rewind a group", &error);
         for group in names.destinations.values() {
             // A consumer that was stopped may not have left its group.
             members::evict(&self.bootstrap, group).await.map_err(failed)?;

@@ -16,10 +16,15 @@ use crate::evidence::hashing::sha256_of;
 use crate::names::id_scope::message_event_id;
 use crate::names::{LogCoordinates, Position, Properties, TopicRole};
 use crate::wire::EVENT_ID_HEADER;
+use crate::wire::primitives::lossy_string;
 
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 /// Longer, because the response to an admin request waits for the controller.
 pub(super) const ADMIN_TIMEOUT: Duration = Duration::from_secs(9);
+
+pub(super) const READ_COMMITTED: &str = "read_committed";
+/// Also reads the offsets and records that an open transaction hides from `read_committed`.
+pub(super) const READ_UNCOMMITTED: &str = "read_uncommitted";
 
 /// For each partition, the first offset and the offset after the last, as in its watermarks.
 pub(super) type OffsetRanges = BTreeMap<i32, (i64, i64)>;
@@ -58,27 +63,9 @@ pub(super) fn base_config(bootstrap: &str) -> ClientConfig {
     config
 }
 
-/// Also reads the offsets and records that an open transaction hides from `read_committed`.
-pub(super) fn read_uncommitted_consumer(
-    bootstrap: &str,
-    group: &str,
-) -> Result<ObserverConsumer, KafkaError> {
-    create_consumer(bootstrap, group, "read_uncommitted")
-}
-
-pub(super) fn read_committed_consumer(
-    bootstrap: &str,
-    group: &str,
-) -> Result<ObserverConsumer, KafkaError> {
-    create_consumer(bootstrap, group, "read_committed")
-}
-
-fn create_consumer(
-    bootstrap: &str,
-    group: &str,
-    isolation: &str,
-) -> Result<ObserverConsumer, KafkaError> {
-    base_config(bootstrap)
+pub(super) fn consumer_config(bootstrap: &str, group: &str, isolation: &str) -> ClientConfig {
+    let mut config = base_config(bootstrap);
+    config
         .set("group.id", group)
         .set("enable.auto.commit", "false")
         .set("enable.auto.offset.store", "false")
@@ -88,8 +75,8 @@ fn create_consumer(
         .set("fetch.wait.max.ms", "10")
         .set("queued.min.messages", "20000")
         // By default, fetching pauses for a second whenever the queue is full.
-        .set("fetch.queue.backoff.ms", "10")
-        .create_with_context(TracingContext)
+        .set("fetch.queue.backoff.ms", "10");
+    config
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -256,7 +243,7 @@ pub(super) fn log_entry(role: TopicRole, topic: &str, message: &BorrowedMessage<
             message.key().unwrap_or_default(),
             payload,
         ),
-        key: message.key().map(|key| String::from_utf8_lossy(key).into_owned()),
+        key: message.key().map(lossy_string),
         event_time_ms: message.timestamp().to_millis(),
         payload_sha256: sha256_of(payload),
         payload_bytes: payload.len() as u64,
@@ -267,11 +254,7 @@ pub(super) fn log_entry(role: TopicRole, topic: &str, message: &BorrowedMessage<
 
 /// Decodes headers as text. The last value of a repeated name wins, as in the clients' maps.
 fn to_properties<'a>(headers: impl Iterator<Item = (String, Option<&'a [u8]>)>) -> Properties {
-    headers
-        .map(|(name, value)| {
-            (name, String::from_utf8_lossy(value.unwrap_or_default()).into_owned())
-        })
-        .collect()
+    headers.map(|(name, value)| (name, lossy_string(value.unwrap_or_default()))).collect()
 }
 
 #[cfg(test)]

@@ -49,7 +49,8 @@ impl ClientCache {
         if let Some(consumer) = open.consumers_by_group.get(group) {
             return Ok(Arc::clone(consumer));
         }
-        let consumer = Arc::new(client::read_uncommitted_consumer(&self.bootstrap, group)?);
+        let config = client::consumer_config(&self.bootstrap, group, client::READ_UNCOMMITTED);
+        let consumer: Arc<ObserverConsumer> = Arc::new(config.create_with_context(TracingContext)?);
         open.consumers_by_group.insert(group.to_owned(), Arc::clone(&consumer));
         Ok(consumer)
     }

@@ -128,7 +128,7 @@ fn environment(
         }
         properties.insert(name.clone(), value.clone());
     }
-    properties.extend(reserved_properties(addresses));
+    properties.extend(reserved_properties(addresses).map(|(name, value)| (name.to_owned(), value)));
 
     let mut env = vec![
         ("CLUSTER_ID".to_owned(), CLUSTER_ID.to_owned()),
@@ -149,7 +149,7 @@ fn environment(
 
 /// Workers use the listener `LINK`, the runner uses `OBSERVER`, and brokers use `BROKER`. With only
 /// a mapped port, a broker could not reach itself and transactions would never commit.
-fn reserved_properties(addresses: &ServerAddresses) -> Vec<(String, String)> {
+fn reserved_properties(addresses: &ServerAddresses) -> [(&'static str, String); RESERVED.len()] {
     let ServerAddresses { link, observer, seat, .. } = addresses;
     let (node_id, host, hosts) = match seat {
         Some(seat) => (seat.number, seat.host_name(), seat.hosts.clone()),
@@ -180,9 +180,6 @@ fn reserved_properties(addresses: &ServerAddresses) -> Vec<(String, String)> {
             "LINK:PLAINTEXT,OBSERVER:PLAINTEXT,CONTROLLER:PLAINTEXT,BROKER:PLAINTEXT".to_owned(),
         ),
     ]
-    .into_iter()
-    .map(|(name, value)| (name.to_owned(), value))
-    .collect()
 }
 
 /// The variable that `kafka.docker.KafkaDockerWrapper` turns into this property: it drops

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -10,10 +9,11 @@ use kafka_protocol::messages::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse,
     RequestHeader, ResponseHeader, TopicName,
 };
-use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request};
+use kafka_protocol::protocol::Request;
 
 use super::client::REQUEST_TIMEOUT;
-use super::request::send_request;
+use super::request::{RequestError, send_request};
+use crate::brokers::external::kafka::{decode_request, encode_frame};
 
 /// The first version in which the broker can choose the number of replicas.
 const VERSION: i16 = 4;
@@ -55,7 +55,7 @@ impl TopicCreation {
 
     /// From a client's frame, with its length prefix. `None` for any other request.
     pub(crate) fn decode(frame: &[u8], broker_count: u32) -> Option<Self> {
-        let (header, mut request) = decode_frame::<CreateTopicsRequest>(frame)?;
+        let (header, mut request) = decode_request::<CreateTopicsRequest>(frame.get(4..)?)?;
         for topic in &mut request.topics {
             fit(topic, i16::try_from(broker_count).ok()?);
         }
@@ -75,13 +75,13 @@ impl TopicCreation {
         })
     }
 
-    async fn send(&self, address: &str) -> Result<CreateTopicsResponse, String> {
+    async fn send(&self, address: &str) -> Result<CreateTopicsResponse, RequestError> {
         let version = self.header.request_api_version;
         send_request(address, self.request.clone(), version, REQUEST_TIMEOUT).await
     }
 
     /// Returns the broker's reason if it refuses. A topic that exists is left as it is.
-    pub(crate) async fn apply(&self, address: &str) -> Result<Option<String>, String> {
+    pub(crate) async fn apply(&self, address: &str) -> Result<Option<String>, RequestError> {
         let response = self.send(address).await?;
         Ok(response.topics.iter().find_map(|topic| {
             let error = ResponseError::try_from_code(topic.error_code)?;
@@ -123,7 +123,7 @@ pub(crate) async fn add_partitions(
     frame: &[u8],
     fixed_topics: &[String],
 ) -> Option<Vec<u8>> {
-    let (header, mut request) = decode_frame::<CreatePartitionsRequest>(frame)?;
+    let (header, mut request) = decode_request::<CreatePartitionsRequest>(frame.get(4..)?)?;
     let mut response = CreatePartitionsResponse::default();
     for topic in std::mem::take(&mut request.topics) {
         if fixed_topics.iter().any(|name| name == topic.name.as_str()) {
@@ -139,24 +139,12 @@ pub(crate) async fn add_partitions(
     response_frame::<CreatePartitionsRequest>(&header, &response)
 }
 
-fn decode_frame<R: Request>(frame: &[u8]) -> Option<(RequestHeader, R)> {
-    if frame.get(4..6)? != R::KEY.to_be_bytes() {
-        return None;
-    }
-    let version = i16::from_be_bytes(frame.get(6..8)?.try_into().ok()?);
-    let mut rest = Bytes::copy_from_slice(&frame[4..]);
-    let header = RequestHeader::decode(&mut rest, R::header_version(version)).ok()?;
-    Some((header, R::decode(&mut rest, version).ok()?))
-}
-
 fn response_frame<R: Request>(request: &RequestHeader, response: &R::Response) -> Option<Vec<u8>> {
     let version = request.request_api_version;
     let header = ResponseHeader::default().with_correlation_id(request.correlation_id);
-    let mut content = Vec::new();
-    header.encode(&mut content, R::Response::header_version(version)).ok()?;
-    response.encode(&mut content, version).ok()?;
+    let content = encode_frame(&header, response, version).ok()?;
     let length = u32::try_from(content.len()).ok()?;
-    Some([&length.to_be_bytes()[..], &content].concat())
+    Some([&length.to_be_bytes()[..], &content[..]].concat())
 }
 
 fn fit(topic: &mut CreatableTopic, broker_count: i16) {
@@ -175,6 +163,7 @@ fn fit(topic: &mut CreatableTopic, broker_count: i16) {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use bytes::Bytes;
     use kafka_protocol::messages::MetadataRequest;
     use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
     use kafka_protocol::messages::create_topics_response::CreatableTopicResult;

@@ -6,22 +6,20 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::leave_group_request::MemberIdentity;
-use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{
     ApiKey, ApiVersionsRequest, DeleteGroupsRequest, DescribeGroupsRequest, EndTxnRequest, GroupId,
-    HeartbeatRequest, LeaveGroupRequest, ListGroupsRequest, MetadataRequest, TopicName,
-    TransactionalId,
+    HeartbeatRequest, LeaveGroupRequest, ListGroupsRequest, TopicName, TransactionalId,
 };
 use tokio::sync::Mutex;
 
 use super::client::REQUEST_TIMEOUT;
 use super::failure::{GROUP_PERMISSIONS, TOPIC_PERMISSIONS};
+use super::members::identity;
 use super::version::offers;
 use super::{KafkaObserver, POLL_INTERVAL};
 use crate::brokers::external::ClusterSession;
 use crate::brokers::external::gateway::{Gateway, Route, Traffic};
-use crate::brokers::external::kafka::{connect, fetch_metadata, list_brokers, send_request};
+use crate::brokers::external::kafka::{connect, list_brokers, metadata_request, send_request};
 use crate::brokers::external::transport::{Address, Stream};
 use crate::wait::{self, PollOutcome};
 
@@ -59,16 +57,14 @@ impl ExternalCluster {
 
     /// A broker that lags behind would report the topic as absent, which reads as an empty log.
     pub(super) async fn wait_for_propagation(&self, topic: &str) -> Result<()> {
-        let name = TopicName(topic.to_owned().into());
-        let topics = vec![MetadataRequestTopic::default().with_name(Some(name))];
-        let request = MetadataRequest::default().with_topics(Some(topics));
+        let request = metadata_request(Some(&[topic.to_owned()]));
         let deadline = Instant::now() + REQUEST_TIMEOUT;
         let denied = ResponseError::TopicAuthorizationFailed.code();
         for stream in self.connect_all().await? {
             let stream = Mutex::new(stream);
             wait::until("topic metadata on every broker", deadline, POLL_INTERVAL, || async {
                 let mut stream = stream.lock().await;
-                let topics = match fetch_metadata(&mut stream, request.clone()).await {
+                let topics = match send_request(&mut stream, request.clone(), 4).await {
                     Ok(response) => response.topics,
                     Err(error) => return PollOutcome::Done(Err(error)),
                 };
@@ -82,7 +78,7 @@ impl ExternalCluster {
                 }
             })
             .await
-            .map_err(|error| Error::other(error.to_string()))??;
+            .map_err(Error::other)??;
         }
         Ok(())
     }
@@ -166,7 +162,7 @@ pub(crate) async fn remove_all(session: &ClusterSession) -> Result<()> {
         }
     })
     .await
-    .map_err(|error| Error::other(error.to_string()))?
+    .map_err(Error::other)?
 }
 
 /// Returns the names that were still listed.
@@ -174,8 +170,7 @@ async fn remove_listed(session: &ClusterSession, observer: &KafkaObserver) -> Re
     let prefix = session.prefix.as_str();
     let mut listed = Vec::new();
     for mut stream in ExternalCluster::discover(session).await?.connect_all().await? {
-        let response =
-            fetch_metadata(&mut stream, MetadataRequest::default().with_topics(None)).await?;
+        let response = send_request(&mut stream, metadata_request(None), 4).await?;
         for topic in response.topics {
             if let Some(TopicName(name)) = topic.name
                 && name.starts_with(prefix)
@@ -215,9 +210,7 @@ async fn remove_members(stream: &mut Stream, id: &GroupId) -> Result<()> {
     let described = send_request(stream, describe, 4).await?;
     for group in described.groups {
         for member in group.members {
-            let member = MemberIdentity::default()
-                .with_member_id(member.member_id)
-                .with_group_instance_id(member.group_instance_id);
+            let member = identity(member.member_id, member.group_instance_id);
             let leave = LeaveGroupRequest::default().with_group_id(id.clone());
             send_request(stream, leave.with_members(vec![member]), 3).await?;
         }

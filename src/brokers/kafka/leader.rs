@@ -2,11 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::{MetadataRequest, TopicName};
-
-use super::request::send_request;
-use crate::wait::{self, PollOutcome};
+use super::request::{RequestError, send_request};
+use crate::brokers::external::kafka::metadata_request;
+use crate::wait::{self, PollOutcome, WaitError};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -18,16 +16,13 @@ pub(crate) struct Leader {
     pub(crate) is_replicated: bool,
 }
 
-pub(crate) async fn fetch(address: &str, topic: &str) -> Result<Leader, String> {
-    let name = TopicName(topic.to_owned().into());
-    let request = MetadataRequest::default()
-        .with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(name))]))
-        .with_allow_auto_topic_creation(false);
+pub(crate) async fn fetch(address: &str, topic: &str) -> Result<Leader, RequestError> {
+    let request = metadata_request(Some(&[topic.to_owned()]));
     let response = send_request(address, request, 9, Duration::from_secs(2)).await?;
     let partitions = || response.topics.iter().flat_map(|metadata| &metadata.partitions);
     let first = partitions().find(|partition| partition.partition_index == 0);
     Ok(Leader {
-        node: first.ok_or_else(|| format!("no metadata for {topic}"))?.leader_id.0,
+        node: first.ok_or_else(|| RequestError::NoMetadata(topic.to_owned()))?.leader_id.0,
         is_replicated: partitions()
             .all(|partition| partition.isr_nodes.len() == partition.replica_nodes.len()),
     })
@@ -39,15 +34,14 @@ pub(crate) async fn wait_for_response(
     address: &str,
     topic: &str,
     timeout: Duration,
-) -> Result<(), String> {
+) -> Result<(), WaitError> {
     wait::until("a metadata response", Instant::now() + timeout, POLL_INTERVAL, || async {
         match fetch(address, topic).await {
             Ok(_) => PollOutcome::Done(()),
-            Err(error) => PollOutcome::NotYet(error),
+            Err(error) => PollOutcome::NotYet(error.to_string()),
         }
     })
     .await
-    .map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
@@ -62,6 +56,6 @@ mod tests {
         let address = listener.local_addr().expect("an address").to_string();
         std::thread::spawn(move || listener.incoming().for_each(drop));
         let outcome = wait_for_response(&address, "orders", Duration::from_millis(50)).await;
-        assert!(outcome.expect_err("no broker").contains("a metadata response"));
+        assert!(outcome.expect_err("no broker").to_string().contains("a metadata response"));
     }
 }

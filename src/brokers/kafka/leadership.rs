@@ -8,7 +8,6 @@ use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
-use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition as Partition;
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, BrokerId, ElectLeadersRequest, FindCoordinatorRequest,
@@ -17,8 +16,9 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::Request;
 
 use super::broker_error;
-use super::request::send_request;
+use super::request::{RequestError, send_request};
 use crate::brokers::BrokerError;
+use crate::brokers::external::kafka::metadata_request;
 use crate::wait::{self, PollOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -179,14 +179,10 @@ impl Leadership {
 
 impl Topics<'_> {
     fn request(self) -> MetadataRequest {
-        let by_name = |name: &String| {
-            MetadataRequestTopic::default().with_name(Some(TopicName(name.clone().into())))
-        };
-        let topics = match self {
-            Self::Named(names) => Some(names.iter().map(by_name).collect()),
-            Self::Internal | Self::All => None,
-        };
-        MetadataRequest::default().with_topics(topics).with_allow_auto_topic_creation(false)
+        match self {
+            Self::Named(names) => metadata_request(Some(names)),
+            Self::Internal | Self::All => metadata_request(None),
+        }
     }
 
     fn partitions(self, response: &MetadataResponse) -> Result<Partitions, Pending> {
@@ -212,7 +208,7 @@ impl Topics<'_> {
 #[derive(Debug, thiserror::Error)]
 enum Pending {
     #[error("{0}")]
-    NoResponse(String),
+    NoResponse(RequestError),
     #[error("error {0}")]
     ErrorCode(i16),
     #[error("the metadata has no partitions")]

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use rdkafka::config::ClientConfig;
 use rdkafka::consumer::Consumer;
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::{BorrowedMessage, Headers, Message};
@@ -26,17 +27,10 @@ const STABLE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The most records that the sink gets at once.
 const BATCH_SIZE: usize = 1000;
 
-/// Takes the bootstrap address and the group.
-type CreateConsumer = fn(&str, &str) -> KafkaResult<ObserverConsumer>;
-
 impl KafkaObserver {
-    fn reader(&self, role: TopicRole, topic: &str, create_consumer: CreateConsumer) -> Reader {
-        let consumer = LazyConsumer {
-            create: create_consumer,
-            bootstrap: self.bootstrap.clone(),
-            group: self.reader_group.clone(),
-            created: None,
-        };
+    fn reader(&self, role: TopicRole, topic: &str, isolation: &str) -> Reader {
+        let config = client::consumer_config(&self.bootstrap, &self.reader_group, isolation);
+        let consumer = LazyConsumer { config, created: None };
         Reader { consumer, topic: topic.to_owned(), role, partition: None }
     }
 
@@ -49,8 +43,8 @@ impl KafkaObserver {
         ranges: OffsetRanges,
         sink: &mut LogSink<'_>,
     ) -> Result<(), BrokerError> {
-        let mut committed = self.reader(role, topic, client::read_committed_consumer);
-        let mut uncommitted = self.reader(role, topic, client::read_uncommitted_consumer);
+        let mut committed = self.reader(role, topic, client::READ_COMMITTED);
+        let mut uncommitted = self.reader(role, topic, client::READ_UNCOMMITTED);
         let (sender, mut receiver) = mpsc::channel(4 * BATCH_SIZE);
         let reading = run_blocking("read the log", move || {
             if let Err(error) = committed.wait_until_stable(&ranges, MARKER_TIMEOUT) {
@@ -85,7 +79,7 @@ impl KafkaObserver {
         topic: &str,
     ) -> Result<Vec<StoredMessage>, BrokerError> {
         let Some(ranges) = self.watermarks(topic).await? else { return Ok(Vec::new()) };
-        let mut reader = self.reader(role, topic, client::read_committed_consumer);
+        let mut reader = self.reader(role, topic, client::READ_COMMITTED);
         let ends = ranges.clone();
         let mut reader = run_blocking("see an open transaction end", move || {
             reader.wait_until_stable(&ends, TRANSACTION_TIMEOUT).map(|()| reader)
@@ -148,9 +142,7 @@ fn merge<T>(
 
 /// A consumer that is created on first use.
 struct LazyConsumer {
-    create: CreateConsumer,
-    bootstrap: String,
-    group: String,
+    config: ClientConfig,
     created: Option<ObserverConsumer>,
 }
 
@@ -158,7 +150,7 @@ impl LazyConsumer {
     fn get(&mut self) -> KafkaResult<&ObserverConsumer> {
         match &mut self.created {
             Some(consumer) => Ok(consumer),
-            empty => Ok(empty.insert((self.create)(&self.bootstrap, &self.group)?)),
+            empty => Ok(empty.insert(self.config.create_with_context(client::TracingContext)?)),
         }
     }
 }

@@ -3,17 +3,17 @@
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::{
-    ApiKey, ApiVersionsRequest, ConsumerGroupDescribeRequest, DescribeGroupsRequest,
-    FindCoordinatorRequest, GroupId, LeaveGroupRequest,
+    ApiKey, ConsumerGroupDescribeRequest, DescribeGroupsRequest, FindCoordinatorRequest, GroupId,
+    LeaveGroupRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 
 use super::client::REQUEST_TIMEOUT;
-use super::request::send_request;
-use super::version::offers;
+use super::request::{RequestError, send_request};
+use super::version::{api_versions, offers};
 
 /// Returns how many members the coordinator removed.
-pub(crate) async fn evict(bootstrap: &str, group: &str) -> Result<u32, String> {
+pub(crate) async fn evict(bootstrap: &str, group: &str) -> Result<u32, RequestError> {
     let group = GroupId(group.to_owned().into());
     let address = find_coordinator(bootstrap, &group).await?;
     let members = list_members(&address, &group).await?;
@@ -26,16 +26,19 @@ pub(crate) async fn evict(bootstrap: &str, group: &str) -> Result<u32, String> {
 }
 
 /// Returns the coordinator's `host:port`.
-pub(super) async fn find_coordinator(bootstrap: &str, group: &GroupId) -> Result<String, String> {
+pub(super) async fn find_coordinator(
+    bootstrap: &str,
+    group: &GroupId,
+) -> Result<String, RequestError> {
     let request = FindCoordinatorRequest::default().with_key(group.0.clone());
     let response = send_request(bootstrap, request, 3, REQUEST_TIMEOUT).await?;
     match ResponseError::try_from_code(response.error_code) {
-        Some(error) => Err(format!("no group coordinator: {error}")),
+        Some(error) => Err(RequestError::NoGroupCoordinator(error)),
         None => Ok(format!("{}:{}", response.host, response.port)),
     }
 }
 
-async fn list_members(address: &str, group: &GroupId) -> Result<Vec<MemberIdentity>, String> {
+async fn list_members(address: &str, group: &GroupId) -> Result<Vec<MemberIdentity>, RequestError> {
     let request = DescribeGroupsRequest::default().with_groups(vec![group.clone()]);
     let groups = send_request(address, request, 5, REQUEST_TIMEOUT).await?.groups;
     let classic_members: Vec<_> = groups
@@ -47,7 +50,7 @@ async fn list_members(address: &str, group: &GroupId) -> Result<Vec<MemberIdenti
         return Ok(classic_members);
     }
     // A group with `group.protocol=consumer` has its own request, which not every server has.
-    let apis = send_request(address, ApiVersionsRequest::default(), 0, REQUEST_TIMEOUT).await?;
+    let apis = api_versions(address).await?;
     if !offers(&apis, ApiKey::ConsumerGroupDescribe, 0) {
         return Ok(Vec::new());
     }
@@ -57,6 +60,6 @@ async fn list_members(address: &str, group: &GroupId) -> Result<Vec<MemberIdenti
     Ok(members.map(|member| identity(member.member_id, member.instance_id)).collect())
 }
 
-fn identity(member_id: StrBytes, instance_id: Option<StrBytes>) -> MemberIdentity {
+pub(super) fn identity(member_id: StrBytes, instance_id: Option<StrBytes>) -> MemberIdentity {
     MemberIdentity::default().with_member_id(member_id).with_group_instance_id(instance_id)
 }

@@ -82,22 +82,6 @@ impl KafkaObserver {
         }
     }
 
-    /// Runs a blocking librdkafka call with the readers' consumer.
-    async fn query_topic<T, F>(
-        &self,
-        operation: &str,
-        topic: &str,
-        call: F,
-    ) -> Result<T, BrokerError>
-    where
-        T: Send + 'static,
-        F: FnOnce(&ObserverConsumer, &str) -> Result<T, KafkaError> + Clone + Send + 'static,
-    {
-        let topic = topic.to_owned();
-        let query = move |consumer: &ObserverConsumer| call(consumer, &topic);
-        self.clients.call(&self.reader_group, operation, query).await
-    }
-
     fn lock_tail_counts(&self) -> MutexGuard<'_, TailCounts> {
         self.tail_counts.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -133,11 +117,9 @@ impl KafkaObserver {
     /// `None` if the topic does not exist.
     async fn watermarks(&self, topic: &str) -> Result<Option<OffsetRanges>, BrokerError> {
         let Some(partitions) = self.partition_count(topic).await? else { return Ok(None) };
-        self.query_topic("read watermarks", topic, move |consumer, topic| {
-            client::watermarks(consumer, topic, partitions)
-        })
-        .await
-        .map(Some)
+        let topic = topic.to_owned();
+        let query = move |reader: &ObserverConsumer| client::watermarks(reader, &topic, partitions);
+        self.clients.call(&self.reader_group, "read watermarks", query).await.map(Some)
     }
 
     /// Waits for any leader election to end. `None` if the topic does not exist.
@@ -232,17 +214,16 @@ impl Broker for KafkaObserver {
     }
 
     async fn ask(&self) -> Result<String, BrokerError> {
-        let summary = version::summarize_api_versions(&self.bootstrap, REQUEST_TIMEOUT).await;
+        let response = version::api_versions(&self.bootstrap).await;
+        let summary = response.and_then(|response| version::summarize(&response));
         summary.map_err(|error| broker_error("read the API versions", &error))
     }
 
     async fn attest(&self, artifact: Option<&str>) -> Result<Attestation, BrokerError> {
-        let operation = "read the version";
         let Some(output) = artifact else {
-            return Err(broker_error(operation, "the list of server jars is missing"));
+            return Err(broker_error("read the version", "the list of server jars is missing"));
         };
-        let mut attestation =
-            version::from_jars(output).map_err(|error| broker_error(operation, &error))?;
+        let mut attestation = version::from_jars(output)?;
         attestation.plausibility = Some(self.ask().await?);
         Ok(attestation)
     }

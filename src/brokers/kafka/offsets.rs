@@ -11,7 +11,7 @@ use kafka_protocol::messages::{GroupId, OffsetCommitRequest, TopicName};
 use super::POLL_INTERVAL;
 use super::client::{ADMIN_TIMEOUT, REQUEST_TIMEOUT};
 use super::members::find_coordinator;
-use super::request::send_request;
+use super::request::{RequestError, send_request};
 use crate::wait::{self, PollOutcome};
 
 /// The generation of a commit from outside the group.
@@ -23,7 +23,7 @@ pub(crate) async fn commit_initial(
     group: &str,
     topic: &str,
     partitions: u32,
-) -> Result<(), String> {
+) -> Result<(), RequestError> {
     let partition = |index| OffsetCommitRequestPartition::default().with_partition_index(index);
     let topic = OffsetCommitRequestTopic::default()
         .with_name(TopicName(topic.to_owned().into()))
@@ -37,18 +37,18 @@ pub(crate) async fn commit_initial(
         match commit(bootstrap, request.clone()).await {
             Ok(None) => PollOutcome::Done(Ok(())),
             Ok(Some(error)) if error.is_retriable() => PollOutcome::NotYet(error.to_string()),
-            Ok(Some(error)) => PollOutcome::Done(Err(error.to_string())),
-            Err(error) => PollOutcome::NotYet(error),
+            Ok(Some(error)) => PollOutcome::Done(Err(RequestError::Refused(error))),
+            Err(error) => PollOutcome::NotYet(error.to_string()),
         }
     });
-    committed.await.map_err(|error| error.to_string())?
+    committed.await?
 }
 
 /// Returns the first error in the response.
 async fn commit(
     bootstrap: &str,
     request: OffsetCommitRequest,
-) -> Result<Option<ResponseError>, String> {
+) -> Result<Option<ResponseError>, RequestError> {
     let address = find_coordinator(bootstrap, &request.group_id).await?;
     let response = send_request(&address, request, 8, REQUEST_TIMEOUT).await?;
     let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);

@@ -54,8 +54,11 @@ impl KafkaObserver {
     }
 
     pub(super) async fn probe(&self, topic: &str) -> Result<(), BrokerError> {
+        let name = topic.to_owned();
+        let is_replicated =
+            move |reader: &ObserverConsumer| client::is_fully_replicated(reader, &name);
         if self.external_cluster.is_none()
-            && !self.query_topic("check the replicas", topic, client::is_fully_replicated).await?
+            && !self.clients.call(&self.reader_group, "check the replicas", is_replicated).await?
         {
             return Err(broker_error("probe", "a broker has not rejoined the cluster yet"));
         }

@@ -6,19 +6,18 @@ use std::time::Instant;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::read_share_group_state_request::{PartitionData, ReadStateData};
 use kafka_protocol::messages::{
-    FindCoordinatorRequest, MetadataRequest, ReadShareGroupStateRequest,
-    ReadShareGroupStateResponse, TopicName,
+    FindCoordinatorRequest, ReadShareGroupStateRequest, ReadShareGroupStateResponse,
 };
 use rdkafka::admin::{AlterConfig, ResourceSpecifier};
 
 use super::client::{OffsetRanges, REQUEST_TIMEOUT};
-use super::request::send_request;
+use super::request::{RequestError, send_request};
 use super::{KafkaObserver, POLL_INTERVAL, admin_options, broker_error};
 use crate::brokers::BrokerError;
+use crate::brokers::external::kafka::metadata_request;
 use crate::evidence::cursor::SharePartitionState;
 use crate::suite::model::{Destination, SubscriptionType};
 use crate::wait::{self, PollOutcome};
@@ -98,18 +97,15 @@ impl KafkaObserver {
     }
 
     /// Share group requests identify a topic by the id in its metadata.
-    async fn topic_metadata(&self, topic: &str) -> Result<MetadataResponseTopic, String> {
-        let name = TopicName(topic.to_owned().into());
-        let request = MetadataRequest::default()
-            .with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(name))]))
-            .with_allow_auto_topic_creation(false);
+    async fn topic_metadata(&self, topic: &str) -> Result<MetadataResponseTopic, RequestError> {
+        let request = metadata_request(Some(&[topic.to_owned()]));
         let response = send_request(&self.bootstrap, request, 12, REQUEST_TIMEOUT).await?;
         let [metadata] = response.topics.as_slice() else {
-            return Err(String::from("malformed response"));
+            return Err(RequestError::Malformed);
         };
         match metadata.error_code {
             0 => Ok(metadata.clone()),
-            code => Err(format!("{topic}: error {code}")),
+            code => Err(RequestError::Topic { topic: topic.to_owned(), code }),
         }
     }
 
@@ -119,16 +115,16 @@ impl KafkaObserver {
         &self,
         group: &str,
         topic: &MetadataResponseTopic,
-    ) -> Result<String, String> {
+    ) -> Result<String, RequestError> {
         let key = format!("{group}:{}:0", URL_SAFE_NO_PAD.encode(topic.topic_id.as_bytes()));
         let request = FindCoordinatorRequest::default()
             .with_key_type(SHARE_KEY_TYPE)
             .with_coordinator_keys(vec![key.into()]);
         let response = send_request(&self.bootstrap, request, 6, REQUEST_TIMEOUT).await?;
-        let coordinator = response.coordinators.first().ok_or("malformed response")?;
+        let coordinator = response.coordinators.first().ok_or(RequestError::Malformed)?;
         match coordinator.error_code {
             0 => Ok(format!("{}:{}", coordinator.host, coordinator.port)),
-            code => Err(format!("no coordinator: error {code}")),
+            code => Err(RequestError::NoShareCoordinator(code)),
         }
     }
 
@@ -139,7 +135,7 @@ impl KafkaObserver {
         group: &str,
         topic: &MetadataResponseTopic,
         partitions: i32,
-    ) -> Result<Vec<SharePartitionState>, String> {
+    ) -> Result<Vec<SharePartitionState>, RequestError> {
         let partition_data = (0..partitions)
             .map(|index| PartitionData::default().with_partition(index).with_leader_epoch(NO_EPOCH))
             .collect();
@@ -154,7 +150,7 @@ impl KafkaObserver {
     }
 }
 
-fn describe_error(detail: String) -> BrokerError {
+fn describe_error(detail: RequestError) -> BrokerError {
     broker_error("describe a share group", &detail)
 }
 
@@ -179,7 +175,7 @@ pub(super) fn backlog(watermarks: &OffsetRanges, completed: &[SharePartitionStat
 /// The acknowledged and archived records of each partition that has been assigned to a member.
 fn completed_records(
     response: &ReadShareGroupStateResponse,
-) -> Result<Vec<SharePartitionState>, String> {
+) -> Result<Vec<SharePartitionState>, RequestError> {
     let mut completed = Vec::new();
     for state in response.results.iter().flat_map(|topic| &topic.partitions) {
         let partition = state.partition;
@@ -187,8 +183,8 @@ fn completed_records(
             0 => {}
             INVALID_REQUEST => continue,
             code => {
-                let message = state.error_message.as_deref().unwrap_or_default();
-                return Err(format!("partition {partition}: error {code}, {message}"));
+                let message = state.error_message.as_deref().unwrap_or_default().to_owned();
+                return Err(RequestError::Partition { partition, code, message });
             }
         }
         let ranges = state
@@ -240,7 +236,12 @@ mod tests {
     #[test]
     fn an_unassigned_partition_is_skipped_and_other_errors_are_reported() {
         assert!(completed_records(&response(INVALID_REQUEST, AVAILABLE)).unwrap().is_empty());
-        assert!(completed_records(&response(16, AVAILABLE)).unwrap_err().contains("error 16"));
+        assert!(
+            completed_records(&response(16, AVAILABLE))
+                .unwrap_err()
+                .to_string()
+                .contains("error 16")
+        );
     }
 
     #[test]

@@ -13,7 +13,9 @@ use crate::wait::{self, PollOutcome};
 
 impl KafkaObserver {
     pub(super) async fn topic_state(&self, topic: &str) -> Result<TopicState, BrokerError> {
-        self.query_topic("read topic metadata", topic, client::topic_state).await
+        let topic = topic.to_owned();
+        let query = move |reader: &ObserverConsumer| client::topic_state(reader, &topic);
+        self.clients.call(&self.reader_group, "read topic metadata", query).await
     }
 
     /// Creates a topic and waits until every partition of it accepts records.

@@ -2,13 +2,13 @@
 //! no request returns it. The pin is what is being checked, so it is not a fallback.
 
 use std::ops::RangeInclusive;
-use std::time::Duration;
 
 use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
 
+use super::broker_error;
 use super::client::REQUEST_TIMEOUT;
-use super::request::send_request;
-use crate::brokers::Attestation;
+use super::request::{RequestError, send_request};
+use crate::brokers::{Attestation, BrokerError};
 use crate::names::EvidenceSource;
 
 /// The command that prints the hash and name of each Kafka jar in the container.
@@ -18,15 +18,16 @@ pub(super) fn jar_hash_command() -> Vec<String> {
 }
 
 /// Reads the version and hash from the output of `jar_hash_command`.
-pub(super) fn from_jars(output: &str) -> Result<Attestation, String> {
+pub(super) fn from_jars(output: &str) -> Result<Attestation, BrokerError> {
+    let failed = |detail: String| Err(broker_error("read the version", &detail));
     let (servers, clients): (Vec<Jar<'_>>, Vec<Jar<'_>>) =
         output.lines().filter_map(parse_jar).partition(|jar| jar.is_server);
     let [server] = servers.as_slice() else {
         let excerpt: String = output.chars().take(200).collect();
-        return Err(format!("expected one server jar, found {} in: {excerpt}", servers.len()));
+        return failed(format!("expected one server jar, found {} in: {excerpt}", servers.len()));
     };
     if let Some(client) = clients.iter().find(|jar| jar.version != server.version) {
-        return Err(format!("version mismatch between {} and {}", client.name, server.name));
+        return failed(format!("version mismatch between {} and {}", client.name, server.name));
     }
     Ok(Attestation {
         version: server.version.to_owned(),
@@ -61,13 +62,8 @@ fn parse_jar(line: &str) -> Option<Jar<'_>> {
     (is_hash && is_version && !has_classifier).then_some(Jar { is_server, name, version, sha256 })
 }
 
-/// Sends ApiVersions and summarises the response, for example `api keys: 66, highest 92`.
-pub(super) async fn summarize_api_versions(
-    address: &str,
-    timeout: Duration,
-) -> Result<String, String> {
-    let response = send_request(address, ApiVersionsRequest::default(), 0, timeout).await?;
-    summarize(&response)
+pub(super) async fn api_versions(address: &str) -> Result<ApiVersionsResponse, RequestError> {
+    send_request(address, ApiVersionsRequest::default(), 0, REQUEST_TIMEOUT).await
 }
 
 /// The key of each API, and its versions.
@@ -75,8 +71,7 @@ pub(crate) type ServedVersions = Vec<(i16, RangeInclusive<i16>)>;
 
 /// `None` if the broker does not respond.
 pub(crate) async fn served_versions(address: &str) -> Option<ServedVersions> {
-    let response = send_request(address, ApiVersionsRequest::default(), 0, REQUEST_TIMEOUT).await;
-    let apis = response.ok()?.api_keys;
+    let apis = api_versions(address).await.ok()?.api_keys;
     Some(apis.iter().map(|api| (api.api_key, api.min_version..=api.max_version)).collect())
 }
 
@@ -86,9 +81,10 @@ pub(super) fn offers(response: &ApiVersionsResponse, key: ApiKey, version: i16) 
     api.is_some_and(|api| (api.min_version..=api.max_version).contains(&version))
 }
 
-fn summarize(response: &ApiVersionsResponse) -> Result<String, String> {
+/// For example `api keys: 66, highest 92`.
+pub(super) fn summarize(response: &ApiVersionsResponse) -> Result<String, RequestError> {
     if response.error_code != 0 {
-        return Err(String::from("invalid ApiVersions response"));
+        return Err(RequestError::ApiVersions);
     }
     let highest = response.api_keys.iter().map(|api| api.api_key).max().unwrap_or_default();
     Ok(format!("api keys: {}, highest {highest}", response.api_keys.len()))

@@ -65,6 +65,10 @@ impl AdminResponse {
         format!("{} {excerpt}", self.status).trim_end().to_owned()
     }
 
+    pub fn require_success(&self, operation: &str) -> Result<(), BrokerError> {
+        if self.is_success() { Ok(()) } else { Err(broker_error(operation, &self.summary())) }
+    }
+
     pub fn outcome(&self, operation: &str) -> AdminOutcome {
         AdminOutcome { text: format!("{operation}: {}", self.summary()), holds: self.is_success() }
     }
@@ -199,9 +203,7 @@ impl AdminClient {
         if response.status == 404 {
             return Ok(None);
         }
-        if !response.is_success() {
-            return Err(broker_error(&operation, &response.summary()));
-        }
+        response.require_success(&operation)?;
         serde_json::from_str(&response.text)
             .map(Some)
             .map_err(|error| broker_error(&operation, &error))

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use super::entry::EntryError;
 use crate::wire::pulsar::PayloadCompression;
 
 /// An entry's place in a chunked message.
@@ -28,10 +29,14 @@ pub(super) struct ChunkAssembler {
 impl ChunkAssembler {
     /// Returns the payload that this chunk completes, or `None` while one is missing. Consumers
     /// also receive a chunked message at the position of its last chunk.
-    pub(super) fn add(&mut self, chunk: &Chunk, body: &[u8]) -> Result<Option<Vec<u8>>, String> {
+    pub(super) fn add(
+        &mut self,
+        chunk: &Chunk,
+        body: &[u8],
+    ) -> Result<Option<Vec<u8>>, EntryError> {
         let Some(compressed) = self.append(chunk, body) else { return Ok(None) };
         let payload = chunk.compression.decompress(&compressed);
-        let problem = || format!("cannot decompress the chunks of {}", chunk.message_id);
+        let problem = || EntryError::Chunks(chunk.message_id.clone());
         Ok(Some(payload.ok_or_else(problem)?.into_owned()))
     }
 
@@ -64,7 +69,7 @@ mod tests {
         count: u64,
         compression: PayloadCompression,
         chunks: &[(&str, u64, &[u8])],
-    ) -> Result<Vec<Vec<u8>>, String> {
+    ) -> Result<Vec<Vec<u8>>, EntryError> {
         let mut assembler = ChunkAssembler::default();
         let mut payloads = Vec::new();
         for &(id, index, body) in chunks {
@@ -109,7 +114,7 @@ mod tests {
         let compressed = lz4_flex::block::compress(b"one two");
         let (first, second) = compressed.split_at(3);
         let payloads = assemble(2, lz4, &[("a", 0, first), ("a", 1, second)]);
-        assert_eq!(payloads, Ok(vec![b"one two".to_vec()]));
+        assert_eq!(payloads.expect("valid chunks"), [b"one two"]);
         assert!(assemble(2, lz4, &[("a", 0, first), ("a", 1, b"")]).is_err());
     }
 }

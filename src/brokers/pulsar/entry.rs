@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use reqwest::header::HeaderMap;
 
+use super::admin::REQUEST_TIMEOUT;
 use super::chunks::Chunk;
 use crate::brokers::StoredMessage;
 use crate::evidence::cursor::EntryId;
@@ -49,6 +50,30 @@ const FIELD_CHUNKED_MESSAGE_ID: u64 = 26;
 const FIELD_CHUNK_COUNT: u64 = 27;
 const FIELD_CHUNK_INDEX: u64 = 29;
 
+#[derive(Debug, thiserror::Error)]
+pub(super) enum EntryError {
+    #[error("invalid {0} header: expected a number")]
+    NotANumber(&'static str),
+    #[error("invalid {BATCH_SIZE} header: expected 0 to {MAX_BATCH_SIZE}")]
+    BatchSize,
+    #[error("{PROPERTIES}: {0}")]
+    Properties(#[from] serde_json::Error),
+    #[error("{EVENT_TIME}: {0}")]
+    EventTime(#[from] jiff::Error),
+    #[error("{}:{}: malformed batch: expected {count} messages", .id.0, .id.1)]
+    Batch { id: EntryId, count: usize },
+    #[error("cannot decompress the chunks of {0}")]
+    Chunks(String),
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+    #[error("no response within {} ms", REQUEST_TIMEOUT.as_millis())]
+    Timeout,
+    #[error("the response headers are incomplete")]
+    IncompleteHeaders,
+    #[error("unexpected response: {0}")]
+    Status(String),
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 enum TransactionState {
     /// Also for an entry that was not written in a transaction.
@@ -70,15 +95,15 @@ pub(super) struct EntryMetadata {
     pub chunk: Option<Chunk>,
 }
 
-fn chunk_from_headers(headers: &HeaderMap) -> Result<Option<Chunk>, String> {
+fn chunk_from_headers(headers: &HeaderMap) -> Result<Option<Chunk>, EntryError> {
     let Some(message_id) = header(headers, CHUNKED_MESSAGE_ID) else { return Ok(None) };
     if !headers.contains_key(CHUNK_COUNT) {
         return Ok(None);
     }
-    let number = |name: &str| {
+    let number = |name: &'static str| {
         header(headers, name)
             .and_then(|text| text.parse::<u64>().ok())
-            .ok_or_else(|| format!("invalid {name} header: expected a number"))
+            .ok_or(EntryError::NotANumber(name))
     };
     let count = number(CHUNK_COUNT)?;
     let index = number(CHUNK_INDEX)?;
@@ -98,29 +123,24 @@ fn chunk_from_protobuf(metadata: &[(u64, Value<'_>)]) -> Option<Chunk> {
 
 impl EntryMetadata {
     /// Parses the admin API's response headers. The error names the malformed header.
-    pub fn from_headers(headers: &HeaderMap) -> Result<Self, String> {
+    pub fn from_headers(headers: &HeaderMap) -> Result<Self, EntryError> {
         let is_true = |name: &str| header(headers, name).is_some_and(|value| value == "true");
         let properties: BTreeMap<String, String> = match header(headers, PROPERTIES) {
             None => BTreeMap::new(),
-            Some(json) => {
-                serde_json::from_str(&json).map_err(|error| format!("{PROPERTIES}: {error}"))?
-            }
+            Some(json) => serde_json::from_str(&json)?,
         };
         let batch_size = match header(headers, BATCH_SIZE) {
             // An encrypted batch cannot be split.
             Some(text) if !is_true(ENCRYPTED) => {
                 let size = text.parse::<usize>().ok().filter(|size| *size <= MAX_BATCH_SIZE);
-                Some(size.ok_or_else(|| {
-                    format!("invalid {BATCH_SIZE} header: expected 0 to {MAX_BATCH_SIZE}")
-                })?)
+                Some(size.ok_or(EntryError::BatchSize)?)
             }
             _ => None,
         };
         let event_time_ms = match header(headers, EVENT_TIME) {
             None => None,
             Some(time) => {
-                let time: Timestamp =
-                    time.parse().map_err(|error| format!("{EVENT_TIME}: {error}"))?;
+                let time: Timestamp = time.parse()?;
                 Some(time.as_millisecond()).filter(|time| *time > 0)
             }
         };
@@ -181,7 +201,7 @@ pub(super) fn messages(
     id: EntryId,
     metadata: EntryMetadata,
     body: &[u8],
-) -> Result<Vec<LogEntry>, String> {
+) -> Result<Vec<LogEntry>, EntryError> {
     if metadata.is_marker {
         return Ok(Vec::new());
     }
@@ -191,8 +211,7 @@ pub(super) fn messages(
         let message = BatchMessage { properties, key, event_time_ms, payload: body };
         return Ok(vec![log_entry(role, topic, id, None, message, aborted)]);
     };
-    let batch = batch::split_batch(body, count)
-        .ok_or_else(|| format!("{}:{}: malformed batch: expected {count} messages", id.0, id.1))?;
+    let batch = batch::split_batch(body, count).ok_or(EntryError::Batch { id, count })?;
     let entries = (0..)
         .zip(batch)
         .map(|(index, message)| log_entry(role, topic, id, Some(index), message, aborted));
@@ -206,7 +225,7 @@ pub(super) fn contents(
     id: EntryId,
     metadata: EntryMetadata,
     body: &[u8],
-) -> Result<Vec<StoredMessage>, String> {
+) -> Result<Vec<StoredMessage>, EntryError> {
     let payloads: Vec<&[u8]> = match metadata.batch_size {
         Some(count) => {
             let batch = batch::split_batch(body, count).unwrap_or_default();
@@ -276,14 +295,14 @@ mod tests {
 
     use super::*;
 
-    fn parse(headers: &[(&'static str, &[u8])]) -> Result<EntryMetadata, String> {
+    fn parse(headers: &[(&'static str, &[u8])]) -> Result<EntryMetadata, EntryError> {
         let map = headers.iter().map(|(name, value)| {
             (HeaderName::from_static(name), HeaderValue::from_bytes(value).unwrap())
         });
         EntryMetadata::from_headers(&map.collect())
     }
 
-    fn read(metadata: EntryMetadata, body: &[u8]) -> Result<Vec<LogEntry>, String> {
+    fn read(metadata: EntryMetadata, body: &[u8]) -> Result<Vec<LogEntry>, EntryError> {
         messages(TopicRole::Source, "public/u/orders", (3, 7), metadata, body)
     }
 
@@ -368,7 +387,7 @@ mod tests {
 
     #[test]
     fn a_marker_has_no_messages_and_an_encrypted_batch_is_not_split() {
-        assert_eq!(read(parse(&[(MARKER, b"22")]).unwrap(), b"x"), Ok(vec![]));
+        assert_eq!(read(parse(&[(MARKER, b"22")]).unwrap(), b"x").unwrap(), []);
         let encrypted = parse(&[(BATCH_SIZE, b"3"), (ENCRYPTED, b"true")]).unwrap();
         assert_eq!(read(encrypted, b"abc").unwrap().len(), 1);
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use reqwest::header::{HOST, HeaderValue, LOCATION};
 use reqwest::{Client, Method, Request, RequestBuilder, Response, StatusCode, Url};
 
-use super::admin::{AdminClient, broker_error, read_response, with_causes};
+use super::admin::{AdminClient, AdminResponse, broker_error, read_response, with_causes};
 use super::legacy_properties::SentHeaders;
 use super::{PulsarObserver, parse_version};
 use crate::brokers::BrokerError;
@@ -94,11 +94,8 @@ impl PulsarObserver {
     pub(crate) async fn check_permissions(&self, prefix: &str) -> io::Result<()> {
         let tenant = self.tenant();
         let namespace = format!("{tenant}/{prefix}probe");
-        let topic = format!("{namespace}/probe");
         let probed = async {
-            self.create_namespace(&namespace).await?;
-            self.create_topic(&topic, 1).await?;
-            self.create_subscription(&topic, "probe").await?;
+            let topic = self.create_probe_topic(&namespace).await?;
             self.topic(&topic).internal_stats().await?;
             self.delete_namespace(&namespace).await
         };
@@ -131,14 +128,17 @@ impl PulsarObserver {
 
     /// One attempt to delete a namespace. Brokers reject a forced deletion by default, so on an
     /// existing cluster the topics are deleted first.
-    pub(super) async fn request_deletion(&self, namespace: &str) -> Result<Response, BrokerError> {
+    pub(super) async fn request_deletion(
+        &self,
+        namespace: &str,
+    ) -> Result<AdminResponse, BrokerError> {
         let path = super::namespace_path(namespace);
         if self.admin.external_cluster.is_none() {
-            return self.admin.send(Method::DELETE, &path, FORCE, None).await;
+            return read_response(self.admin.send(Method::DELETE, &path, FORCE, None).await?).await;
         }
         self.delete_listed(namespace, &["partitioned"], &["partitions"]).await?;
         self.delete_listed(namespace, &[], &[]).await?;
-        self.admin.send(Method::DELETE, &path, &[], None).await
+        self.admin.request(Method::DELETE, &path, None).await
     }
 
     /// Deletes each topic that the namespace lists. The suffixes end the paths of the two requests.

@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::admin::REQUEST_TIMEOUT;
-use super::entry::{BATCH_SIZE, CHUNK_COUNT, PROPERTIES, decode_latin1};
+use super::entry::{BATCH_SIZE, CHUNK_COUNT, EntryError, PROPERTIES, decode_latin1};
 use crate::names::Properties;
 
 const PREFIX: &str = "x-pulsar-property-";
@@ -56,7 +56,7 @@ impl RawRequest {
 }
 
 /// Repeats the request for an entry and returns the entry's properties.
-pub(super) async fn fetch(request: &RawRequest) -> Result<Properties, String> {
+pub(super) async fn fetch(request: &RawRequest) -> Result<Properties, EntryError> {
     let host = request.url.host_str().unwrap_or_default();
     let port = request.url.port().unwrap_or(80);
     let exchange = async {
@@ -66,20 +66,17 @@ pub(super) async fn fetch(request: &RawRequest) -> Result<Properties, String> {
         stream.read_to_end(&mut response).await?;
         Ok::<_, io::Error>(response)
     };
-    let response = timeout(REQUEST_TIMEOUT, exchange)
-        .await
-        .map_err(|_| format!("no response within {} ms", REQUEST_TIMEOUT.as_millis()))?
-        .map_err(|error| error.to_string())?;
+    let response = timeout(REQUEST_TIMEOUT, exchange).await.map_err(|_| EntryError::Timeout)??;
     parse(&response)
 }
 
-fn parse(response: &[u8]) -> Result<Properties, String> {
+fn parse(response: &[u8]) -> Result<Properties, EntryError> {
     let end = response.windows(4).position(|bytes| bytes == b"\r\n\r\n");
-    let head = decode_latin1(&response[..end.ok_or("the response headers are incomplete")?]);
+    let head = decode_latin1(&response[..end.ok_or(EntryError::IncompleteHeaders)?]);
     let mut lines = head.split("\r\n");
     let status = lines.next().unwrap_or_default();
     if status.split(' ').nth(1) != Some("200") {
-        return Err(format!("unexpected response: {status}"));
+        return Err(EntryError::Status(status.to_owned()));
     }
     let headers: Vec<_> = lines.filter_map(|line| line.split_once(": ")).collect();
     let is_chunk = headers.iter().any(|(name, _)| name.eq_ignore_ascii_case(CHUNK_COUNT));
@@ -105,7 +102,7 @@ mod tests {
 
     #[test]
     fn chunk_headers_are_not_properties() {
-        assert_eq!(parse(CHUNK), Ok(Properties::from([("ce_id".into(), "e-0001".into())])));
+        assert_eq!(parse(CHUNK).ok(), Some(Properties::from([("ce_id".into(), "e-0001".into())])));
     }
 
     #[test]

@@ -8,7 +8,7 @@ use futures_util::{StreamExt, stream};
 
 use super::admin::broker_error;
 use super::chunks::ChunkAssembler;
-use super::entry::{EntryMetadata, contents};
+use super::entry::{EntryError, EntryMetadata, contents};
 use super::reader::{EntryContent, Reader};
 use super::topic::Topic;
 use crate::brokers::{BrokerError, StoredMessage};
@@ -26,7 +26,7 @@ const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 pub(super) const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Turns an entry of a topic into its messages.
-type Split<T> = fn(TopicRole, &str, EntryId, EntryMetadata, &[u8]) -> Result<Vec<T>, String>;
+type Split<T> = fn(TopicRole, &str, EntryId, EntryMetadata, &[u8]) -> Result<Vec<T>, EntryError>;
 type Sink<'a, T> = dyn FnMut(Vec<T>) + Send + 'a;
 
 /// Reads by partition, and then in log order.
@@ -180,7 +180,7 @@ impl<T: 'static> PartitionScan<'_, '_, T> {
     fn emit(&mut self, (metadata, body): EntryContent) -> Result<(), BrokerError> {
         let id = self.unread[0];
         self.unread = &self.unread[1..];
-        let entry_error = |detail: String| broker_error("read an entry", &detail);
+        let entry_error = |detail: EntryError| broker_error("read an entry", &detail);
         let payload = match &metadata.chunk {
             Some(chunk) => self.chunks.add(chunk, &body).map_err(entry_error)?,
             None => Some(body),

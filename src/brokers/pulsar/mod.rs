@@ -28,7 +28,7 @@ use reqwest::Method;
 
 use self::admin::{AdminClient, AdminResponse, broker_error};
 pub use self::container::server_spec;
-use self::topic::{Topic, TopicState};
+use self::topic::Topic;
 use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, StoredMessage, UnitNames};
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{LogEntry, ReadKind, TopicCounts};
@@ -106,6 +106,15 @@ impl PulsarObserver {
         self.admin.create("create a subscription", &path, Some(EARLIEST)).await
     }
 
+    /// Creates the namespace, and returns the name of a topic in it that has a subscription.
+    async fn create_probe_topic(&self, namespace: &str) -> Result<String, BrokerError> {
+        let topic = format!("{namespace}/probe");
+        self.create_namespace(namespace).await?;
+        self.create_topic(&topic, 1).await?;
+        self.create_subscription(&topic, "probe").await?;
+        Ok(topic)
+    }
+
     /// Retries a request after a 5xx status, which a topic returns while it is being reloaded.
     async fn request_with_retry(
         &self,
@@ -166,13 +175,7 @@ impl Broker for PulsarObserver {
             return Err(broker_error("probe", "namespace public/default does not exist yet"));
         }
         let namespace = probe_namespace();
-        let topic = format!("{namespace}/probe");
-        let probe = async {
-            self.create_namespace(&namespace).await?;
-            self.create_topic(&topic, 1).await?;
-            self.create_subscription(&topic, "probe").await.map(drop)
-        };
-        let outcome = probe.await;
+        let outcome = self.create_probe_topic(&namespace).await;
         outcome.and(self.delete_namespace(&namespace).await)
     }
 
@@ -273,7 +276,7 @@ impl Broker for PulsarObserver {
             }
             _ => (&names.dead_letter, vec![&names.redriver]),
         };
-        if self.topic(topic).state().await? == TopicState::Absent {
+        if !self.topic(topic).exists().await? {
             // An absent topic has no subscriptions either.
             return Ok(AdminOutcome { text: format!("topic {topic}: 404"), holds: true });
         }

@@ -5,7 +5,7 @@ use std::time::Instant;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::admin::{self, broker_error};
+use super::admin::broker_error;
 use super::{POLL_INTERVAL, PulsarObserver, SETTLE_TIMEOUT, namespace_path};
 use crate::brokers::BrokerError;
 use crate::wait::{self, PollOutcome};
@@ -41,11 +41,7 @@ impl PulsarObserver {
         let mut path = namespace_path(namespace);
         path.push(policy);
         let response = self.admin.request(Method::POST, &path, Some(json)).await?;
-        if response.is_success() {
-            Ok(())
-        } else {
-            Err(broker_error(&operation, &response.summary()))
-        }
+        response.require_success(&operation)
     }
 
     /// Returns the current JSON of a policy that was set to `configured`.
@@ -73,22 +69,14 @@ impl PulsarObserver {
 
     pub(super) async fn delete_namespace(&self, namespace: &str) -> Result<(), BrokerError> {
         let operation = "delete a namespace";
-        let delete = async || {
-            let response = self.request_deletion(namespace).await?;
-            admin::read_response(response).await
-        };
         wait::until(operation, Instant::now() + SETTLE_TIMEOUT, POLL_INTERVAL, || async {
-            match delete().await {
-                Ok(response) if response.is_success() || response.status == 404 => {
-                    PollOutcome::Done(Ok(()))
-                }
+            match self.request_deletion(namespace).await {
+                Ok(response) if response.status == 404 => PollOutcome::Done(Ok(())),
                 // One of its topics is being closed or loaded.
                 Ok(response) if response.status == 409 || response.status >= 500 => {
                     PollOutcome::NotYet(response.summary())
                 }
-                Ok(response) => {
-                    PollOutcome::Done(Err(broker_error(operation, &response.summary())))
-                }
+                Ok(response) => PollOutcome::Done(response.require_success(operation)),
                 Err(error) => PollOutcome::Done(Err(error)),
             }
         })

@@ -15,13 +15,6 @@ use crate::wait::{self, PollOutcome};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum TopicState {
-    Absent,
-    NonPartitioned,
-    Partitioned(u32),
-}
-
 /// A topic with a name such as `public/u-1/orders`, without scheme or partition suffix. A
 /// non-partitioned topic is treated as its only partition.
 pub(super) struct Topic<'a> {
@@ -39,13 +32,9 @@ impl<'a> Topic<'a> {
         topic_path(self.name, suffix)
     }
 
-    pub async fn state(&self) -> Result<TopicState, BrokerError> {
+    pub async fn exists(&self) -> Result<bool, BrokerError> {
         let stats = self.partition_stats(self.name).await?;
-        Ok(match self.partition_count().await? {
-            0 if stats.is_some() => TopicState::NonPartitioned,
-            0 => TopicState::Absent,
-            count => TopicState::Partitioned(count),
-        })
+        Ok(self.partition_count().await? > 0 || stats.is_some())
     }
 
     /// 0 for a non-partitioned or absent topic. For an absent one, 4.0 returns 0 and 4.2 a 404.
@@ -166,7 +155,8 @@ impl<'a> Topic<'a> {
             }
             return Err(permanent(summary));
         }
-        let mut metadata = EntryMetadata::from_headers(response.headers()).map_err(permanent)?;
+        let parsed = EntryMetadata::from_headers(response.headers());
+        let mut metadata = parsed.map_err(|error| permanent(error.to_string()))?;
         if metadata.is_undecided() {
             // Whether consumers will receive it is known only when the transaction ends.
             let detail = "the entry's transaction, or an earlier one, is still open";
@@ -177,7 +167,8 @@ impl<'a> Topic<'a> {
             is_legacy.then(|| legacy_properties::RawRequest::from_response(&response));
         let body = response.bytes().await.map_err(|error| transient(with_causes(&error)))?;
         if let Some(request) = legacy_request {
-            metadata.properties = legacy_properties::fetch(&request).await.map_err(transient)?;
+            let fetched = legacy_properties::fetch(&request).await;
+            metadata.properties = fetched.map_err(|error| transient(error.to_string()))?;
         }
         Ok((metadata, body.into()))
     }

@@ -12,13 +12,15 @@ use std::sync::Arc;
 pub(crate) use self::codec::MessageSchema;
 pub(crate) use self::codec::annotation::Annotation;
 pub(crate) use self::codec::avro::{Author, DecimalEncoding, DecimalString, linked_schema};
+use self::codec::error::LoadError;
+pub(crate) use self::codec::error::{Misfit, SchemaError};
 pub(crate) use self::codec::json::quote_long_numbers;
 pub(crate) use self::codec::protobuf::compile as compile_protobuf;
 use crate::env::round::PerRound;
 use crate::plan::Unit;
 
 /// Each file is read once, so all units of a run use the same schema.
-fn load_schema(source: &str, folders: &[PathBuf]) -> Result<Arc<MessageSchema>, String> {
+fn load_schema(source: &str, folders: &[PathBuf]) -> Result<Arc<MessageSchema>, SchemaError> {
     type Loaded = BTreeMap<(String, Vec<PathBuf>), Arc<MessageSchema>>;
     static LOADED: PerRound<Loaded> = PerRound::new(BTreeMap::new());
     let mut loaded = LOADED.lock();
@@ -41,14 +43,12 @@ pub(crate) struct TopicSchemas {
 
 impl TopicSchemas {
     /// Each of the `entries` is `[TOPIC=]FILE[#MESSAGE]`, or a folder of imports and named types.
-    pub(crate) fn load(entries: &[String], input_topics: &[String]) -> Result<Self, String> {
+    pub(crate) fn load(entries: &[String], input_topics: &[String]) -> Result<Self, SchemaError> {
         let (folders, files): (Vec<&String>, Vec<&String>) =
             entries.iter().partition(|entry| Path::new(entry).is_dir());
         if let Some(folder) = folders.first().filter(|_| files.is_empty()) {
-            return Err(format!(
-                "message schema `{folder}`: a folder only supplies imports: also pass the file of \
-                 the message"
-            ));
+            let entry = (*folder).clone();
+            return Err(SchemaError::Load { entry, problem: LoadError::OnlyFolders });
         }
         let folders: Vec<PathBuf> = folders.into_iter().map(PathBuf::from).collect();
         let mut by_topic = BTreeMap::new();
@@ -58,17 +58,15 @@ impl TopicSchemas {
                 None => (None, entry.as_str()),
             };
             if by_topic.insert(topic, load_schema(source, &folders)?).is_some() {
-                return Err(format!(
-                    "message schema `{entry}`: its topic already has one: write TOPIC=FILE, once \
-                     for each topic, and pass imports as their folder"
-                ));
+                let entry = entry.clone();
+                return Err(SchemaError::Load { entry, problem: LoadError::SecondSchema });
             }
         }
         let first_topic = input_topics.first().map_or("{topic}", String::as_str).to_owned();
         Ok(Self { first_topic, by_topic })
     }
 
-    pub(crate) fn of_unit(unit: &Unit) -> Result<Self, String> {
+    pub(crate) fn of_unit(unit: &Unit) -> Result<Self, SchemaError> {
         match unit.programs().find(|program| !program.message_schemas.is_empty()) {
             Some(program) => Self::load(&program.message_schemas, &program.topics),
             None => Ok(Self::default()),
@@ -104,7 +102,7 @@ pub(crate) fn decode_published(
     unit: &Unit,
     output: Option<&str>,
     value: &mut Vec<u8>,
-) -> Result<(), String> {
+) -> Result<(), SchemaError> {
     let schemas = TopicSchemas::of_unit(unit)?;
     let has_registry = unit.programs().any(|program| program.registry.is_some());
     let decode = |schema: &Arc<MessageSchema>| schema.decode(value, has_registry);
@@ -113,8 +111,8 @@ pub(crate) fn decode_published(
         _ if value.is_empty() => None,
         Some(topic) => {
             let Some(schema) = schemas.named(topic) else { return Ok(()) };
-            let misfit = |problem: String| format!("a message of topic {topic} {problem}");
-            Some(decode(schema).map_err(misfit)?)
+            let in_output = |misfit| SchemaError::Output { topic: topic.to_owned(), misfit };
+            Some(decode(schema).map_err(in_output)?)
         }
         None => {
             let dlq = unit.programs().find_map(|program| schemas.named(program.dlq.as_ref()?));

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::codec::MessageSchema;
 use super::codec::files::SchemaFile;
+use crate::env::EnvError;
 use crate::wait::{self, PollOutcome};
 
 /// A registry that a unit starts accepts connections before it can respond.
@@ -17,23 +18,36 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 const MAX_REASON_CHARS: usize = 200;
 
-/// Errors do not show the URL, which can have a password.
+/// None of these shows the URL, which can have a password.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RegistryError {
+    #[error("invalid registry URL: expected http://HOST:PORT, without TLS")]
+    Url,
+    #[error(transparent)]
+    Client(#[from] reqwest::Error),
+    #[error("the schema has no file")]
+    NoFile,
+    #[error(transparent)]
+    Request(#[from] EnvError),
+    #[error("the response for subject {subject} has no schema id")]
+    NoId { subject: String },
+}
+
 pub(crate) struct Registry {
     base: Url,
     http: Client,
 }
 
 impl Registry {
-    pub(crate) fn new(url: &str) -> Result<Self, String> {
+    pub(crate) fn new(url: &str) -> Result<Self, RegistryError> {
         let base = Url::parse(url).ok().filter(|url| url.scheme() == "http");
-        let base = base.ok_or("invalid registry URL: expected http://HOST:PORT, without TLS")?;
+        let base = base.ok_or(RegistryError::Url)?;
         let http = Client::builder()
             .no_proxy()
             .redirect(redirect::Policy::none())
             .connect_timeout(CONNECT_TIMEOUT)
             .timeout(REQUEST_TIMEOUT)
-            .build()
-            .map_err(|error| error.to_string())?;
+            .build()?;
         Ok(Self { base, http })
     }
 
@@ -43,9 +57,9 @@ impl Registry {
         &self,
         topic: &str,
         schema: &MessageSchema,
-    ) -> Result<u32, String> {
+    ) -> Result<u32, RegistryError> {
         let files = schema.files();
-        let (root, imported) = files.split_last().ok_or("the schema has no file")?;
+        let (root, imported) = files.split_last().ok_or(RegistryError::NoFile)?;
         let mut versions = BTreeMap::new();
         for file in imported {
             let body = request_body(file, &versions);
@@ -58,10 +72,10 @@ impl Registry {
         let body = request_body(root, &versions);
         let registered = self.post(&["subjects", subject.as_str(), "versions"], &body).await?;
         let id = registered["id"].as_u64().and_then(|id| u32::try_from(id).ok());
-        id.ok_or_else(|| format!("the response for subject {subject} has no schema id"))
+        id.ok_or(RegistryError::NoId { subject })
     }
 
-    async fn post(&self, path: &[&str], body: &Value) -> Result<Value, String> {
+    async fn post(&self, path: &[&str], body: &Value) -> Result<Value, EnvError> {
         let mut url = self.base.clone();
         if let Ok(mut segments) = url.path_segments_mut() {
             segments.pop_if_empty().extend(path);
@@ -84,7 +98,7 @@ impl Registry {
                 }
             })
             .await;
-        let failed = |problem: String| format!("POST /{}: {problem}", path.join("/"));
+        let failed = |problem: String| EnvError::new(format!("POST /{}", path.join("/")), problem);
         let text = response.unwrap_or_else(|timeout| Err(timeout.to_string())).map_err(failed)?;
         serde_json::from_str(&text).map_err(|_| failed(String::from("the response is not JSON")))
     }

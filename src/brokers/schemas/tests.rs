@@ -13,12 +13,12 @@ const AVRO: &str = "order.avsc";
 const ORDER: &str = "shop/order.proto#Order";
 const LINE: &str = "shop/order.proto#shop.Refund.Line";
 
-fn load(source: &str) -> Result<Arc<MessageSchema>, String> {
+fn load(source: &str) -> Result<Arc<MessageSchema>, SchemaError> {
     load_schema(&format!("fixtures/testdata/message-schemas/{source}"), &[])
 }
 
-fn encode(source: &str, value: &Value, schema_id: Option<u32>) -> Result<Vec<u8>, String> {
-    load(source)?.encode(value.to_string().as_bytes(), schema_id)
+fn encode(source: &str, value: &Value, schema_id: Option<u32>) -> Result<Vec<u8>, Misfit> {
+    load(source).expect("a schema").encode(value.to_string().as_bytes(), schema_id)
 }
 
 fn decode(source: &str, bytes: &[u8]) -> Option<Value> {
@@ -27,7 +27,7 @@ fn decode(source: &str, bytes: &[u8]) -> Option<Value> {
 }
 
 /// Writes the files to a new folder, and loads the entries, which are relative to it.
-fn load_files(files: &[(&str, &str)], entries: &[&str]) -> Result<Arc<MessageSchema>, String> {
+fn load_files(files: &[(&str, &str)], entries: &[&str]) -> Result<Arc<MessageSchema>, SchemaError> {
     let dir = tempfile::tempdir().expect("a directory");
     for (name, text) in files {
         let path = dir.path().join(name);
@@ -100,7 +100,7 @@ fn a_mismatch_names_its_field_but_not_its_value() {
         (ORDER, json!({"totla": "PRIVATE"}), "did you mean `total`?"),
         (ORDER, json!("PRIVATE"), "it must be of type shop.Order"),
     ] {
-        let error = encode(source, &value, None).expect_err("a mismatch");
+        let error = encode(source, &value, None).expect_err("a mismatch").to_string();
         assert!(error.contains(expected) && !error.contains("PRIVATE"), "{error}");
     }
 }
@@ -129,7 +129,7 @@ fn an_unusable_schema_is_explained() {
         ("missing.avsc", "cannot read it"),
         ("confluent.py", "with an .avsc or .proto file"),
     ] {
-        let error = load(source).expect_err("refused");
+        let error = load(source).expect_err("refused").to_string();
         assert!(error.contains(expected), "{error}");
     }
 }
@@ -148,6 +148,6 @@ fn a_json_or_string_schema_is_declared_and_changes_no_byte() {
         assert!(schema.decode_sample(b"\xff").is_err());
     }
     assert!(json.encode(b"order", None).is_err());
-    let error = load_schema("json:order.json", &[]).expect_err("no definition");
+    let error = load_schema("json:order.json", &[]).expect_err("no definition").to_string();
     assert!(error.ends_with("give an .avsc file"), "{error}");
 }

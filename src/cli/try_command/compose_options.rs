@@ -26,12 +26,13 @@ impl ComposeOptions {
         if names.len() < 2 {
             return Ok(names);
         }
-        let project = stack::load_project(&self.compose)?;
+        let project = stack::load_project(&self.compose).map_err(|error| error.to_string())?;
         for (index, name) in self.service.iter().enumerate() {
             if self.service[..index].contains(name) {
                 return Err(format!("--service has `{name}` twice: list each service once"));
             }
-            let hosts = project.host_names(project.service(name)?);
+            let hosts =
+                project.host_names(project.service(name).map_err(|error| error.to_string())?);
             if entry_host.is_some_and(|host| hosts.contains(host)) {
                 names[..=index].rotate_right(1);
             }
@@ -61,7 +62,8 @@ impl ComposeOptions {
         if self.compose.is_empty() {
             return Ok(None);
         }
-        let kinds = stack::load_project(&self.compose)?.brokers();
+        let kinds =
+            stack::load_project(&self.compose).map_err(|error| error.to_string())?.brokers();
         Ok(kinds.first().copied().filter(|_| kinds.len() == 1))
     }
 }

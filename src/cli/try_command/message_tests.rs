@@ -102,8 +102,9 @@ fn first_price(prices: &[&str], options: &str) -> Result<String, String> {
     let options = format!("--samples DIR/s --event-id id --message-schema {AVRO} {options}");
     let unit = loaded(&plan(dir.path(), &[("s", lines.join("\n").as_str())], &options)?.units[0]);
     let payload = STANDARD.decode(&workload::work_items(&unit, None)[0].payload).expect("Base64");
-    let schema = MessageSchema::read(AVRO, &[])?;
-    let json = schema.decode(&schema.encode(&payload, None)?, false)?;
+    let schema = MessageSchema::read(AVRO, &[]).expect("a schema");
+    let encoded = schema.encode(&payload, None).map_err(|error| error.to_string())?;
+    let json = schema.decode(&encoded, false).expect("its own encoding");
     let value: serde_json::Value = serde_json::from_str(&json).expect("JSON");
     Ok(value["price"].as_str().expect("a price").to_owned())
 }

@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use self::files::{MountedFiles, Source, init_files, mounted_files};
-use super::project::{Project, Service};
+use super::error::ComposeError;
+use super::project::{Build, Project, Service};
 use crate::evidence::secrets::{register, register_process};
 use crate::suite::program::ProgramSpec;
 
@@ -34,7 +35,7 @@ struct PostgresService {
 
 impl DatabaseSettings {
     /// Fails if one server of the runner cannot stand for these.
-    pub(super) fn of(project: &Project, services: &[&Service]) -> Result<Self, String> {
+    pub(super) fn of(project: &Project, services: &[&Service]) -> Result<Self, ComposeError> {
         let mut servers = Vec::new();
         let mut service_by_database = BTreeMap::new();
         for &service in services {
@@ -48,19 +49,15 @@ impl DatabaseSettings {
                 ..ProgramSpec::default()
             };
             if let Some(problem) = names.validation_error(false) {
-                return Err(format!("in the Compose file, {problem}"));
+                return Err(ComposeError::DatabaseNames(problem));
             }
             if let Some(other) = service_by_database.insert(database, &service.name) {
-                return Err(format!(
-                    "unsupported Compose feature: the service uses several PostgreSQL servers \
-                     ({other}, {}) with the same database name; give each its own POSTGRES_DB",
-                    service.name
-                ));
+                return Err(ComposeError::SameDatabase(other.clone(), service.name.clone()));
             }
             servers.push(server);
         }
         if servers.is_empty() {
-            return Err(String::from("the Compose file has no PostgreSQL"));
+            return Err(ComposeError::NoDatabase);
         }
         // An image with extensions can also serve the databases of a plain one.
         servers.sort_by_key(|server| official_tag(&server.service).is_some());
@@ -91,9 +88,7 @@ impl DatabaseSettings {
     pub(super) fn register_secrets(&self) {
         for server in &self.servers {
             let mut variables = server.service.owned_variables();
-            for (name, value) in server.service.build.iter().flat_map(|build| &build.args) {
-                variables.extend(value.clone().map(|value| (name.clone(), value)));
-            }
+            variables.extend(server.service.build.iter().flat_map(Build::arguments));
             register_process(&[], &variables);
             register(&server.value_of(PASSWORD_VARIABLES).unwrap_or_default());
         }
@@ -126,7 +121,7 @@ mod tests {
 
     use super::*;
 
-    fn settings_of(services: Value) -> Result<DatabaseSettings, String> {
+    fn settings_of(services: Value) -> Result<DatabaseSettings, ComposeError> {
         let project = Project::parse(&json!({"services": services}).to_string())?;
         DatabaseSettings::of(&project, &Vec::from_iter(project.services.values()))
     }
@@ -134,7 +129,7 @@ mod tests {
     #[test]
     fn servers_are_merged_unless_their_databases_have_one_name() {
         let mut services = json!({"a": {"image": "postgres:17"}, "b": {"image": "acme/postgres"}});
-        let error = settings_of(services.clone()).err().expect("a refusal");
+        let error = settings_of(services.clone()).err().expect("a refusal").to_string();
         assert!(error.contains("(a, b) with the same database name"), "{error}");
         services["b"]["environment"] = json!({"POSTGRES_USER": "maps"});
         assert_eq!(settings_of(services).expect("settings").first_service().name, "b");
@@ -158,6 +153,8 @@ mod tests {
     #[test]
     fn a_name_of_the_runner_is_refused() {
         let services = json!({"db": {"environment": {"POSTGRES_DB": "ackproof"}}});
-        assert!(settings_of(services).is_err_and(|error| error.ends_with("is reserved")));
+        assert!(
+            settings_of(services).is_err_and(|error| error.to_string().ends_with("is reserved"))
+        );
     }
 }

@@ -5,19 +5,15 @@ use std::time::{Duration, Instant};
 
 use bollard::Docker;
 use bollard::errors::Error;
-use bollard::exec::{StartExecOptions, StartExecResults};
 use bollard::models::{ContainerCreateBody, ExecConfig};
-use bollard::query_parameters::{
-    CreateContainerOptions, KillContainerOptionsBuilder, LogsOptionsBuilder, StartContainerOptions,
-};
-use futures_util::StreamExt;
+use bollard::query_parameters::KillContainerOptionsBuilder;
 
 use super::health::HealthProbe;
 use super::images::Image;
 use super::network::Anchor;
 use super::project::Condition;
 use super::stack::Stack;
-use crate::containers::engine::log_text;
+use crate::containers::output;
 use crate::env::EnvError;
 use crate::env::docker::queries::inspect;
 use crate::evidence::secrets::{StoreLogFilter, redact_log};
@@ -53,9 +49,9 @@ impl RunningDependency {
             let context = format!("cannot start Compose service `{name}`");
             EnvError::new(context, redact_log(&error.to_string()))
         };
-        let created = docker.create_container(None::<CreateContainerOptions>, config.clone()).await;
+        let created = docker.create_container(None, config.clone()).await;
         let container = created.map_err(failed)?.id;
-        docker.start_container(&container, None::<StartContainerOptions>).await.map_err(failed)?;
+        docker.start_container(&container, None).await.map_err(failed)?;
         Ok(Self {
             name: name.to_owned(),
             container,
@@ -178,13 +174,7 @@ impl RunningDependency {
     }
 
     async fn log_tail(&self, line_count: usize) -> String {
-        let tail = line_count.to_string();
-        let options = LogsOptionsBuilder::new().stdout(true).stderr(true).tail(&tail).build();
-        let mut chunks = self.docker.logs(&self.container, Some(options));
-        let mut log = String::new();
-        while let Some(Ok(chunk)) = chunks.next().await {
-            log.push_str(&log_text(chunk));
-        }
+        let log = output::log_tail(&self.docker, &self.container, line_count).await;
         StoreLogFilter::default().redact(&log)
     }
 
@@ -208,23 +198,9 @@ impl RunningDependency {
         if !probe.is_due(self.started.elapsed(), &open_ports) {
             return false;
         }
-        let outcome = tokio::time::timeout(probe.timeout, self.succeeds(&probe.command)).await;
-        matches!(outcome, Ok(Ok(true)))
-    }
-
-    async fn succeeds(&self, command: &[String]) -> Result<bool, Error> {
-        let docker = &self.docker;
-        let config = ExecConfig {
-            cmd: Some(command.to_vec()),
-            attach_stdout: Some(true),
-            attach_stderr: Some(true),
-            ..ExecConfig::default()
-        };
-        let exec = docker.create_exec(&self.container, config).await?;
-        let started = docker.start_exec(&exec.id, None::<StartExecOptions>).await?;
-        if let StartExecResults::Attached { mut output, .. } = started {
-            while let Some(Ok(_)) = output.next().await {}
-        }
-        Ok(docker.inspect_exec(&exec.id).await?.exit_code == Some(0))
+        let config = ExecConfig { cmd: Some(probe.command.clone()), ..ExecConfig::default() };
+        let check = output::exec(&self.docker, &self.container, config);
+        let outcome = tokio::time::timeout(probe.timeout, check).await;
+        matches!(outcome, Ok(Ok((_, Some(0)))))
     }
 }

@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
+use super::error::ComposeError;
 use super::project::{Project, invalid_output};
 use crate::evidence::secrets::redact;
 use crate::suite::parse::parse_document;
@@ -28,10 +29,10 @@ const AS_YAML: &str = "--format=yaml";
 impl Project {
     /// Reads the services of every profile that Compose can load. A later file overrides an earlier
     /// one.
-    pub(crate) fn read(files: &[impl AsRef<Path>]) -> Result<Self, String> {
+    pub(crate) fn read(files: &[impl AsRef<Path>]) -> Result<Self, ComposeError> {
         let files: Vec<&Path> = files.iter().map(AsRef::as_ref).collect();
         if let Some(file) = files.iter().find(|file| !file.is_file()) {
-            return Err(format!("Compose file `{}` not found", file.display()));
+            return Err(ComposeError::NoFile(file.to_path_buf()));
         }
         let mut project = match read_document(&files, &["*"]) {
             Ok(document) => project_of(document, &files)?,
@@ -50,7 +51,7 @@ impl Project {
 }
 
 /// An unused profile can need a file that a checkout lacks, such as a production `env_file`.
-fn read_valid_profiles(files: &[&Path]) -> Result<Project, String> {
+fn read_valid_profiles(files: &[&Path]) -> Result<Project, ComposeError> {
     let listed = config(files, &[], "--profiles")?;
     let mut pending: Vec<&str> = listed.lines().collect();
     let mut valid: Vec<&str> = Vec::new();
@@ -60,7 +61,7 @@ fn read_valid_profiles(files: &[&Path]) -> Result<Project, String> {
             valid.push(*profile);
             if let Err(error) = read_document(files, &valid) {
                 valid.pop();
-                errors.insert((*profile).to_owned(), error);
+                errors.insert((*profile).to_owned(), error.to_string());
             }
         }
         if errors.len() == pending.len() {
@@ -73,14 +74,14 @@ fn read_valid_profiles(files: &[&Path]) -> Result<Project, String> {
 }
 
 /// Compose cannot print a project as JSON if a key in `build.ssh` has a path.
-fn read_document(files: &[&Path], profiles: &[&str]) -> Result<Value, String> {
+fn read_document(files: &[&Path], profiles: &[&str]) -> Result<Value, ComposeError> {
     match config(files, profiles, AS_JSON) {
         Ok(json) => serde_json::from_str(&json).map_err(invalid_output),
         Err(_) => parse_document(&config(files, profiles, AS_YAML)?).map_err(invalid_output),
     }
 }
 
-fn project_of(document: Value, files: &[&Path]) -> Result<Project, String> {
+fn project_of(document: Value, files: &[&Path]) -> Result<Project, ComposeError> {
     let look_up = |name: &str| std::env::var(name).ok().or_else(|| project_variable(files, name));
     Project::from_document(document, &look_up)
 }
@@ -101,7 +102,7 @@ fn project_variable(files: &[&Path], name: &str) -> Option<String> {
     project.services.get("reader")?.owned_variables().remove(name)
 }
 
-fn config(files: &[&Path], profiles: &[&str], option: &str) -> Result<String, String> {
+fn config(files: &[&Path], profiles: &[&str], option: &str) -> Result<String, ComposeError> {
     let mut command = compose_command()?;
     for file in files {
         command.arg("--file").arg(file);
@@ -113,16 +114,16 @@ fn config(files: &[&Path], profiles: &[&str], option: &str) -> Result<String, St
     output_of(command)
 }
 
-fn output_of(mut command: Command) -> Result<String, String> {
-    let output = command.output().map_err(|error| format!("cannot run Compose: {error}"))?;
+fn output_of(mut command: Command) -> Result<String, ComposeError> {
+    let output = command.output()?;
     if !output.status.success() {
         let message = String::from_utf8_lossy(&output.stderr);
-        return Err(format!("`docker compose config` failed: {}", redact(message.trim())));
+        return Err(ComposeError::Config(redact(message.trim()).into_owned()));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-pub(crate) fn compose_command() -> Result<Command, String> {
+pub(crate) fn compose_command() -> Result<Command, ComposeError> {
     let command_of = |words: &[&str]| {
         let mut command = Command::new(words[0]);
         command.args(&words[1..]);
@@ -133,9 +134,7 @@ pub(crate) fn compose_command() -> Result<Command, String> {
             return Ok(command_of(words));
         }
     }
-    Err(String::from(
-        "neither `docker compose` nor `docker-compose` works: install Docker Compose 2 or newer",
-    ))
+    Err(ComposeError::NotInstalled)
 }
 
 /// Adds the override file that a plain `docker compose up` merges into a lone default file.

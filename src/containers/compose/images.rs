@@ -66,7 +66,10 @@ async fn build_or_pull(
     let context = format!("image of Compose service `{}`", service.name);
     let obtained = match &service.build {
         Some(build) => build_with_bases(engine, build).await,
-        None => pull(engine, name, service.platform.as_deref()).await,
+        None => {
+            let platform = if_foreign(engine, service.platform.as_deref()).await;
+            find_or_pull(engine, name, SOURCE, platform).await.map(drop)
+        }
     };
     obtained.map_err(|error| EnvError::new(&context, redact_log(&error.to_string())))?;
     let inspected = engine.docker().inspect_image(name).await;
@@ -76,11 +79,6 @@ async fn build_or_pull(
         id: image.id.unwrap_or_else(|| name.to_owned()),
         health_check: config.healthcheck.unwrap_or_default(),
     })
-}
-
-async fn pull(engine: &DockerEngine, name: &str, platform: Option<&str>) -> Result<(), EnvError> {
-    let platform = if_foreign(engine, platform).await;
-    find_or_pull(engine, name, SOURCE, platform).await.map(drop)
 }
 
 async fn build_with_bases(engine: &DockerEngine, build: &Build) -> Result<(), EnvError> {

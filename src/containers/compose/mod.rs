@@ -7,6 +7,7 @@ mod builds;
 mod copies;
 pub(crate) mod database;
 pub(crate) mod dependency;
+pub(crate) mod error;
 pub(crate) mod files;
 mod health;
 pub(crate) mod host_ports;

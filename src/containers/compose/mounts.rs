@@ -111,13 +111,11 @@ fn short_hash(text: &str) -> String {
     sha256_of(text.as_bytes())[..12].to_owned()
 }
 
-/// The path in the container and the host's file of each secret and config.
-pub(super) fn secrets_and_configs(project: &Project, service: &Service) -> Vec<(PathBuf, PathBuf)> {
-    let mounts = file_mounts(project, service).into_iter();
-    mounts.filter_map(|(target, definition)| Some((target, definition.file.clone()?))).collect()
-}
-
-fn file_mounts<'a>(project: &'a Project, service: &Service) -> Vec<(PathBuf, &'a FileSource)> {
+/// The path in the container and the definition of each secret and config.
+pub(super) fn file_mounts<'a>(
+    project: &'a Project,
+    service: &Service,
+) -> Vec<(PathBuf, &'a FileSource)> {
     let mut files = Vec::new();
     for (folder, mounts, definitions) in [
         ("/run/secrets", &service.secrets, &project.secrets),

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::database::DatabaseSettings;
+use super::error::ComposeError;
 use super::jobs::JobKind;
 use super::kind::ServiceKind;
 use super::notes::Note;
@@ -36,7 +37,7 @@ impl<'a> Needs<'a> {
         project: &'a Project,
         services: &[&'a Service],
         selection: &'a Selection,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, ComposeError> {
         let mut remaining: Vec<&Service> = project.services.values().collect();
         remaining.retain(|other| !selection.services.contains(&other.name));
         remaining.retain(|other| other.kind() == ServiceKind::Other);

@@ -11,6 +11,7 @@ use jiff::SignedDuration;
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::error::ComposeError;
 use super::sources::NamedServices;
 use crate::evidence::secrets::redact;
 
@@ -183,7 +184,7 @@ pub(crate) struct FileSource {
 
 impl Project {
     /// A secret or config that comes from a variable gets no value.
-    pub(crate) fn parse(json: &str) -> Result<Self, String> {
+    pub(crate) fn parse(json: &str) -> Result<Self, ComposeError> {
         let document = serde_json::from_str(json).map_err(invalid_output)?;
         Self::from_document(document, &|_| None)
     }
@@ -192,7 +193,7 @@ impl Project {
     pub(super) fn from_document(
         mut document: Value,
         look_up: &dyn Fn(&str) -> Option<String>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, ComposeError> {
         unescape_dollars(&mut document);
         let mut project = Self::deserialize(&document).map_err(invalid_output)?;
         for (name, service) in &mut project.services {
@@ -211,15 +212,11 @@ impl Project {
     }
 
     /// The error lists the services that exist.
-    pub(crate) fn service(&self, name: &str) -> Result<&Service, String> {
+    pub(crate) fn service(&self, name: &str) -> Result<&Service, ComposeError> {
         self.services.get(name).ok_or_else(|| {
             let names: Vec<&str> = self.services.keys().map(String::as_str).collect();
-            let names = names.join(", ");
-            let mut error = format!("the Compose file has no service `{name}`: use one of {names}");
-            for (profile, problem) in &self.invalid_profiles {
-                error += &format!("; for profile `{profile}`, {problem}");
-            }
-            error
+            let profiles = self.invalid_profiles.clone();
+            ComposeError::NoService { name: name.to_owned(), known: names.join(", "), profiles }
         })
     }
 
@@ -295,8 +292,8 @@ impl Build {
     }
 }
 
-pub(super) fn invalid_output(error: impl Display) -> String {
-    format!("cannot read the output of `docker compose config`: {}", redact(&error.to_string()))
+pub(super) fn invalid_output(error: impl Display) -> ComposeError {
+    ComposeError::Output(redact(&error.to_string()).into_owned())
 }
 
 /// Compose prints a duration as Go does, such as `1m30s`.
@@ -374,7 +371,7 @@ mod tests {
         let project = Project::parse(CONFIG).expect("a project");
         let names = Vec::from_iter(project.host_names(&project.services["db"]));
         assert_eq!(names, ["db", "pg", "sql", "store"]);
-        let error = project.service("ap").err().expect("an error");
+        let error = project.service("ap").err().expect("an error").to_string();
         assert!(error.ends_with("use one of app, db"), "{error}");
     }
 }

@@ -5,7 +5,7 @@ use std::io;
 use std::path::PathBuf;
 
 use bollard::models::{ContainerCreateBody, HostConfig, Mount};
-use bollard::query_parameters::{CreateContainerOptions, CreateImageOptionsBuilder};
+use bollard::query_parameters::CreateImageOptionsBuilder;
 use bollard::{Docker, body_full};
 use futures_util::TryStreamExt;
 
@@ -126,7 +126,7 @@ impl Relays {
         host_config.mounts = Some(vec![executable, files, sockets]);
         allow_relay(host_config);
         let docker = self.owner.docker();
-        let created = docker.create_container(None::<CreateContainerOptions>, body).await;
+        let created = docker.create_container(None, body).await;
         let id = created.map_err(io::Error::other)?.id;
         let relay = start_relay(docker, &id, listener).await?;
         Ok((id, relay))

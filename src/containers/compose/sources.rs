@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::addresses::addresses_in;
-use super::mounts::secrets_and_configs;
+use super::mounts::file_mounts;
 use super::project::{Project, Service};
 use super::words::{has_word, is_listed};
 
@@ -58,7 +58,9 @@ impl Project {
     fn mounted_paths(&self, service: &Service) -> Vec<(PathBuf, PathBuf)> {
         let binds = service.volumes.iter().filter(|volume| volume.kind == "bind");
         let binds = binds.map(|bind| (PathBuf::from(&bind.target), PathBuf::from(&bind.source)));
-        binds.chain(secrets_and_configs(self, service)).collect()
+        let mounts = file_mounts(self, service).into_iter();
+        let files = mounts.filter_map(|(target, source)| Some((target, source.file.clone()?)));
+        binds.chain(files).collect()
     }
 
     fn roots_of(&self, service: &Service) -> BTreeSet<PathBuf> {

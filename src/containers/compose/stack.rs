@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::broker::BrokerSettings;
 use super::database::DatabaseSettings;
+use super::error::ComposeError;
 use super::files::missing_override;
 use super::host_ports::{self, HostPort};
 use super::kind::ServiceKind;
@@ -115,7 +116,7 @@ pub(crate) struct Gateway {
 }
 
 /// The files are read once, so that all units have the same project.
-pub(crate) fn load_project(files: &[String]) -> Result<Arc<Project>, String> {
+pub(crate) fn load_project(files: &[String]) -> Result<Arc<Project>, ComposeError> {
     static PROJECTS: PerRound<BTreeMap<Vec<String>, Arc<Project>>> = PerRound::new(BTreeMap::new());
     let mut projects = PROJECTS.lock();
     if !projects.contains_key(files) {
@@ -125,7 +126,7 @@ pub(crate) fn load_project(files: &[String]) -> Result<Arc<Project>, String> {
 }
 
 impl Stack {
-    pub(crate) fn load(files: &[String], selection: &Selection) -> Result<Self, String> {
+    pub(crate) fn load(files: &[String], selection: &Selection) -> Result<Self, ComposeError> {
         let mut stack = Self::select(load_project(files)?, selection)?;
         stack.started().try_for_each(refuse_missing_dockerfile)?;
         stack.notes.extend(missing_override(files).map(|file| Note::MissingOverride { file }));
@@ -133,14 +134,15 @@ impl Stack {
         Ok(stack)
     }
 
-    pub(super) fn select(project: Arc<Project>, selection: &Selection) -> Result<Self, String> {
+    pub(super) fn select(
+        project: Arc<Project>,
+        selection: &Selection,
+    ) -> Result<Self, ComposeError> {
         let mut services = Vec::new();
         for name in &selection.services {
             let service = project.service(name)?;
             if service.kind() != ServiceKind::Other {
-                return Err(format!(
-                    "`{name}` is a broker or a database: name the consumer instead"
-                ));
+                return Err(ComposeError::NotAConsumer(name.clone()));
             }
             services.push(service);
         }

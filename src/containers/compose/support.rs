@@ -4,6 +4,7 @@
 use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
 
+use super::error::ComposeError;
 use super::project::{Build, FileSource, Project, Service};
 use super::purpose::Purpose;
 use super::words::is_listed;
@@ -30,7 +31,7 @@ const HOST_FOLDERS: [&str; 5] = ["/", "/proc", "/dev", "/run", "/var/run"];
 pub(super) fn refuse_unsupported<'a>(
     project: &Project,
     services: impl Iterator<Item = &'a Service>,
-) -> Result<(), String> {
+) -> Result<(), ComposeError> {
     let mut problems = Vec::new();
     for service in services {
         let features = unsupported_features(project, service);
@@ -41,19 +42,14 @@ pub(super) fn refuse_unsupported<'a>(
     if problems.is_empty() {
         return Ok(());
     }
-    Err(format!(
-        "unsupported Compose features: {}; remove them in a second Compose file, with `!reset`",
-        problems.join("; ")
-    ))
+    Err(ComposeError::Unsupported(problems))
 }
 
-pub(super) fn refuse_missing_dockerfile(service: &Service) -> Result<(), String> {
+pub(super) fn refuse_missing_dockerfile(service: &Service) -> Result<(), ComposeError> {
     match service.build.as_ref().and_then(Build::dockerfile_path) {
-        Some(path) if !path.is_file() => Err(format!(
-            "the Dockerfile of Compose service `{}` is missing: {}",
-            service.name,
-            path.display()
-        )),
+        Some(path) if !path.is_file() => {
+            Err(ComposeError::NoDockerfile(service.name.clone(), path))
+        }
         _ => Ok(()),
     }
 }

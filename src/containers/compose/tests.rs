@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
+use super::error::ComposeError;
 use super::host_ports::Target;
 use super::notes::Note;
 use super::project::{Project, Service};
@@ -11,7 +12,7 @@ use super::stack::{Replacement, Selection, Stack};
 use crate::evidence::secrets::redact_log;
 use crate::names::BrokerKind;
 
-fn select(services: Value, endpoints: &[&str]) -> Result<Stack, String> {
+fn select(services: Value, endpoints: &[&str]) -> Result<Stack, ComposeError> {
     let project = Project::parse(&json!({"services": services}).to_string())?;
     let selection = Selection {
         services: vec![String::from("app")],
@@ -87,7 +88,7 @@ fn an_unsupported_feature_is_refused_in_the_service_and_in_what_the_runner_needs
     assert!(select(services.clone(), &[]).is_ok());
     services["app"]["network_mode"] = json!("host");
     services["registry"]["volumes"] = json!([{"type": "bind", "source": "/var/run/"}]);
-    let error = select(services, &[]).err().expect("an error");
+    let error = select(services, &[]).err().expect("an error").to_string();
     let expected = "service `registry` uses the host's folder /var/run/; service `app` uses \
                     `network_mode`; remove";
     assert!(error.contains(expected), "{error}");

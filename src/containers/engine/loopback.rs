@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use bollard::errors::Error;
 use bollard::models::{ContainerCreateBody, HostConfig, PortBinding};
-use bollard::query_parameters::{CreateContainerOptions, ListImagesOptions, StartContainerOptions};
+use bollard::query_parameters::ListImagesOptions;
 use tokio::net::{TcpStream, lookup_host};
 
 use super::{DockerEngine, is_port_taken};
@@ -69,12 +69,10 @@ impl DockerEngine {
     }
 
     async fn is_published(&self, probe: ContainerCreateBody, port: u16) -> Result<bool, Error> {
-        let id = self.docker.create_container(None::<CreateContainerOptions>, probe).await?.id;
-        let started = self.docker.start_container(&id, None::<StartContainerOptions>).await;
+        let id = self.docker.create_container(None, probe).await?.id;
+        let started = self.docker.start_container(&id, None).await;
         let has_appeared = started.is_ok() && port_appears(port, FORWARDING_TIMEOUT).await;
-        if let Err(error) = self.remove_container(&id).await {
-            tracing::warn!(%error, "cannot remove a container; run `ackproof clean`");
-        }
+        self.remove_container_or_warn(&id).await;
         started.map(|()| has_appeared)
     }
 
@@ -148,11 +146,8 @@ async fn port_appears(port: u16, timeout: Duration) -> bool {
     let address = (Ipv4Addr::LOCALHOST, port);
     wait::until("a published port", Instant::now() + timeout, POLL_INTERVAL, || async move {
         let reserved = TcpListener::bind(address).is_err_and(|e| e.kind() == ErrorKind::AddrInUse);
-        if reserved || TcpStream::connect(address).await.is_ok() {
-            PollOutcome::Done(())
-        } else {
-            PollOutcome::NotYet(format!("port {port} is closed"))
-        }
+        let is_open = reserved || TcpStream::connect(address).await.is_ok();
+        PollOutcome::when(is_open, || format!("port {port} is closed"))
     })
     .await
     .is_ok()

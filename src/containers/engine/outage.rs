@@ -4,9 +4,7 @@
 use std::time::{Duration, Instant};
 
 use bollard::errors::Error;
-use bollard::query_parameters::{
-    KillContainerOptionsBuilder, StartContainerOptions, StopContainerOptionsBuilder,
-};
+use bollard::query_parameters::{KillContainerOptionsBuilder, StopContainerOptionsBuilder};
 
 use super::ServerContainer;
 use crate::env::EnvError;
@@ -46,8 +44,7 @@ impl ServerContainer {
 
     /// Starts a stopped container again. This fails if another program has taken one of its ports.
     pub async fn start(&self) -> Result<ContainerState, EnvError> {
-        let options = None::<StartContainerOptions>;
-        let response = self.engine.docker.start_container(self.id(), options).await;
+        let response = self.engine.docker.start_container(self.id(), None).await;
         self.await_state("started", response, |state| state.running).await
     }
 

@@ -90,11 +90,7 @@ async fn await_open(routes: &[Route<'_>], expected: usize) -> Result<(), EnvErro
             Ok(results) => results.iter().filter(|open| **open).count(),
             Err(error) => return PollOutcome::NotYet(error.to_string()),
         };
-        if open_count == expected {
-            PollOutcome::Done(())
-        } else {
-            PollOutcome::NotYet(format!("{open_count} open"))
-        }
+        PollOutcome::when(open_count == expected, || format!("{open_count} open"))
     })
     .await
     .map_err(failed)

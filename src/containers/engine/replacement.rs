@@ -7,9 +7,10 @@ use std::sync::Mutex;
 use bollard::query_parameters::RenameContainerOptionsBuilder;
 use testcontainers::runners::AsyncRunner;
 
-use super::{ContainerStartError, ServerContainer, classify_start_error, container_request};
+use super::{ServerContainer, container_request};
 use crate::containers::spec::ServerSpec;
 use crate::env::EnvError;
+use crate::env::docker::error_chain;
 use crate::env::settings::ServerSettings;
 
 impl ServerContainer {
@@ -32,10 +33,7 @@ impl ServerContainer {
         renamed.map_err(|e| EnvError::new(&context, e))?;
         let request = container_request(spec, image, name, labels, settings.memory_mb);
         let container =
-            request.start().await.map_err(|e| match classify_start_error(&context, &e) {
-                ContainerStartError::PortTaken(reason) => EnvError::new(&context, reason),
-                ContainerStartError::Env(error) => error,
-            })?;
+            request.start().await.map_err(|e| EnvError::new(&context, error_chain(&e)))?;
         Ok(Self {
             engine: self.engine.clone(),
             spec: spec.clone(),

@@ -6,7 +6,6 @@ use std::sync::{Mutex, PoisonError};
 
 use bollard::errors::Error;
 use bollard::models::{ContainerCreateBody, HostConfig};
-use bollard::query_parameters::{CreateContainerOptions, StartContainerOptions};
 
 use super::DockerEngine;
 
@@ -35,8 +34,8 @@ impl VolumeHolder {
             }),
             ..ContainerCreateBody::default()
         };
-        let id = engine.docker.create_container(None::<CreateContainerOptions>, body).await?.id;
-        let started = engine.docker.start_container(&id, None::<StartContainerOptions>).await;
+        let id = engine.docker.create_container(None, body).await?.id;
+        let started = engine.docker.start_container(&id, None).await;
         let holder = Self { container_id: Mutex::new(Some(id)) };
         if started.is_err() {
             holder.release(engine).await;
@@ -48,8 +47,6 @@ impl VolumeHolder {
     pub(super) async fn release(&self, engine: &DockerEngine) {
         let id = self.container_id.lock().unwrap_or_else(PoisonError::into_inner).take();
         let Some(id) = id else { return };
-        if let Err(error) = engine.remove_container(&id).await {
-            tracing::warn!(%error, "cannot remove a container; run `ackproof clean`");
-        }
+        engine.remove_container_or_warn(&id).await;
     }
 }

@@ -1,5 +1,6 @@
 //! Rejects an image that was built for an architecture that the engine cannot execute.
 
+use super::ImageError;
 use crate::containers::content_hash::run_script;
 use crate::containers::engine::DockerEngine;
 use crate::env::run_lock::{Keep, RunLock};
@@ -9,20 +10,18 @@ pub(super) async fn check(
     engine: &DockerEngine,
     image: &str,
     architecture: &str,
-) -> Result<(), String> {
+) -> Result<(), ImageError> {
     let native = native_architecture(engine).await;
     if architecture.is_empty() || native.is_empty() || architecture == native {
         return Ok(());
     }
     let mismatch = format!("{image} is built for {architecture}, but the engine runs on {native}");
-    let lock = RunLock::acquire(Keep::Nothing).map_err(|error| error.to_string())?;
+    let lock = RunLock::acquire(Keep::Nothing)?;
     let outcome = run_script(engine, image, String::from("exit 0"), &lock.labels()).await;
     // Depending on the runtime, the kernel's error is in the log or in the engine's response.
     let output = outcome.unwrap_or_else(|error| error.to_string());
     if output.to_lowercase().contains("exec format error") {
-        return Err(format!(
-            "{mismatch} and cannot execute it (replace it with an image for {native})"
-        ));
+        return Err(ImageError::Architecture { mismatch, native });
     }
     tracing::warn!("{mismatch}; it needs emulation, which can make scenarios time out");
     Ok(())

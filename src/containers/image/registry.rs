@@ -4,9 +4,10 @@ use bollard::BollardRequest;
 use bollard::auth::DockerCredentials;
 use bollard::query_parameters::CreateImageOptionsBuilder;
 use docker_credential::{CredentialRetrievalError, DockerCredential};
-use futures_util::StreamExt;
+use futures_util::TryStreamExt;
 use serde_json::Value;
 
+use super::ImageError;
 use crate::containers::engine::DockerEngine;
 use crate::env::docker::endpoint::cli_config;
 
@@ -19,7 +20,7 @@ pub(super) async fn pull(
     engine: &DockerEngine,
     name: &str,
     platform: Option<&str>,
-) -> Result<(), String> {
+) -> Result<(), ImageError> {
     let domain = domain_of(name).to_owned();
     let lookup = tokio::task::spawn_blocking(move || credentials(&domain)).await;
     // A broken credential helper must not prevent the pull of a public image.
@@ -31,11 +32,8 @@ pub(super) async fn pull(
     let options = CreateImageOptionsBuilder::new().from_image(&tagged(name));
     let options = options.platform(platform.unwrap_or_default()).build();
     let docker = engine.docker().clone().with_request_modifier(url_safe_credentials);
-    let mut progress = docker.create_image(Some(options), None, login);
-    while let Some(step) = progress.next().await {
-        step.map_err(|error| format!("{error} ({note})"))?;
-    }
-    Ok(())
+    let steps = docker.create_image(Some(options), None, login).try_collect::<Vec<_>>().await;
+    steps.map(drop).map_err(|error| ImageError::Pull { error: Box::new(error), credentials: note })
 }
 
 /// bollard writes standard base64, but the engine ignores credentials that are not base64url.
@@ -72,7 +70,7 @@ fn credentials(domain: &str) -> Result<Option<DockerCredentials>, String> {
             return Ok(Some(login));
         }
     }
-    look_up(&cli_config()?, domain)
+    look_up(&cli_config().map_err(|error| error.to_string())?, domain)
 }
 
 fn look_up(config: &Value, domain: &str) -> Result<Option<DockerCredentials>, String> {

@@ -7,6 +7,7 @@ use super::export::Format;
 use super::export::error::ExportError;
 use super::export::event_id::MissingId;
 use super::{MAX_FILE_BYTES, MAX_MESSAGE_BYTES};
+use crate::brokers::schemas::{Misfit, SchemaError};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum MessageError {
@@ -25,7 +26,7 @@ pub(crate) enum MessageError {
     #[error("message {number} has the topic `{}`: add it to --topic", .topic.escape_debug())]
     UnlistedTopic { number: usize, topic: String },
     #[error("message {number} is binary, and {problem}")]
-    Undecodable { number: usize, problem: String },
+    Undecodable { number: usize, problem: Misfit },
     #[error("read as {}, {problem}", .format.description())]
     MissingId { format: Format, problem: MissingId },
     #[error(
@@ -35,6 +36,8 @@ pub(crate) enum MessageError {
     MissingIdPlaceholder,
     #[error("{0}")]
     Schema(String),
+    #[error(transparent)]
+    SchemaFile(#[from] SchemaError),
     #[error("Pulsar keeps its own schemas: remove --registry")]
     RegistryOnPulsar,
     #[error("Kafka needs no schema for text: remove --message-schema `{0}`")]

@@ -75,7 +75,7 @@ impl MessageOptions<'_> {
         if needs_capability && !(self.has_capability)(TOPICS_AND_SCHEMAS) {
             return Err(MessageError::UnsupportedSchema);
         }
-        let schemas = TopicSchemas::load(entries, self.topics).map_err(MessageError::Schema)?;
+        let schemas = TopicSchemas::load(entries, self.topics)?;
         if let Some(schema) =
             schemas.find_pulsar_only().filter(|_| self.broker == BrokerKind::Kafka)
         {

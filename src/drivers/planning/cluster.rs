@@ -19,8 +19,8 @@ pub(crate) struct ExistingCluster {
 
 impl ExistingCluster {
     pub(crate) fn read(path: &str) -> Result<Self, String> {
-        let file =
-            ClusterFile::read(Path::new(path)).map_err(|problem| error_in(path, &problem))?;
+        let file = ClusterFile::read(Path::new(path))
+            .map_err(|problem| error_in(path, &problem.to_string()))?;
         let ClusterFile { broker, version, settings, is_assumed, .. } = file;
         if is_assumed {
             stderr::warn_once(&format!(

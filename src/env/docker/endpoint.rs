@@ -6,11 +6,14 @@ use std::sync::OnceLock;
 use std::{fmt, fs, io};
 
 use serde_json::Value;
-use sha2::{Digest, Sha256};
+
+use super::connection_error;
+use crate::env::EnvError;
+use crate::evidence::hashing::sha256_of;
 
 const DEFAULT_HOST: &str = "unix:///var/run/docker.sock";
 
-static SELECTED: OnceLock<Result<Endpoint, String>> = OnceLock::new();
+static SELECTED: OnceLock<Result<Endpoint, EnvError>> = OnceLock::new();
 
 /// Looks up an environment variable. Tests supply their own values through it.
 type VariableLookup<'a> = &'a dyn Fn(&str) -> Option<String>;
@@ -35,17 +38,17 @@ pub fn select_context() -> Vec<(&'static str, Option<OsString>)> {
 }
 
 /// The Docker CLI's `config.json`, or null if there is none.
-pub(crate) fn cli_config() -> Result<Value, String> {
+pub(crate) fn cli_config() -> Result<Value, EnvError> {
     read_json(&config_folder(&variable).join("config.json"))
 }
 
 impl Endpoint {
     /// Ignores contexts unless `select_context` was called, because testcontainers then does too.
-    pub(super) fn current() -> Result<Self, String> {
+    pub(super) fn current() -> Result<Self, EnvError> {
         SELECTED.get().cloned().unwrap_or_else(|| Ok(Self::from_variables(&variable)))
     }
 
-    fn resolve(variable: VariableLookup<'_>) -> Result<Self, String> {
+    fn resolve(variable: VariableLookup<'_>) -> Result<Self, EnvError> {
         if variable("DOCKER_HOST").is_some() {
             return Ok(Self::from_variables(variable));
         }
@@ -70,17 +73,17 @@ impl Endpoint {
         Self { host, certificates, context: None }
     }
 
-    fn from_context(store: &Path, name: &str) -> Result<Self, String> {
-        let hash = Sha256::digest(name.as_bytes());
-        let id = hash.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
-        let metadata = read_json(&store.join("meta").join(&id).join("meta.json"))?;
+    fn from_context(store: &Path, name: &str) -> Result<Self, EnvError> {
+        let id = sha256_of(name.as_bytes());
+        let metadata =
+            read_json(&store.join("meta").join(&id).join("meta.json")).map_err(connection_error)?;
         let endpoint = &metadata["Endpoints"]["docker"];
         let Some(host) = endpoint["Host"].as_str() else {
-            return Err(format!(
+            return Err(connection_error(format!(
                 "unknown Docker context `{name}` in {}; select one from `docker context ls` with \
                  DOCKER_CONTEXT or `docker context use`",
                 store.display()
-            ));
+            )));
         };
         let folder = store.join("tls").join(&id).join("docker");
         let tls_requested = folder.is_dir() || endpoint["SkipTLSVerify"].as_bool() == Some(true);
@@ -127,13 +130,13 @@ fn config_folder(variable: VariableLookup<'_>) -> PathBuf {
     variable("DOCKER_CONFIG").map_or_else(in_home, PathBuf::from)
 }
 
-fn read_json(path: &Path) -> Result<Value, String> {
-    let parsed: Result<Value, String> = match fs::read(path) {
-        Ok(bytes) => serde_json::from_slice(&bytes).map_err(|e| e.to_string()),
+fn read_json(path: &Path) -> Result<Value, EnvError> {
+    let context = format!("cannot read {}", path.display());
+    match fs::read(path) {
+        Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| EnvError::new(context, error)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Value::Null),
-        Err(error) => Err(error.to_string()),
-    };
-    parsed.map_err(|reason| format!("cannot read {}: {reason}", path.display()))
+        Err(error) => Err(EnvError::new(context, error)),
+    }
 }
 
 #[cfg(test)]
@@ -156,7 +159,7 @@ mod tests {
         folder
     }
 
-    fn resolve(config: &TempDir, set: &[(&str, &str)]) -> Result<Endpoint, String> {
+    fn resolve(config: &TempDir, set: &[(&str, &str)]) -> Result<Endpoint, EnvError> {
         Endpoint::resolve(&|name: &str| match name {
             "DOCKER_CONFIG" => Some(config.path().display().to_string()),
             _ => set.iter().find(|pair| pair.0 == name).map(|pair| pair.1.to_owned()),
@@ -174,7 +177,8 @@ mod tests {
 
     #[test]
     fn an_unknown_context_does_not_fall_back_to_another_engine() {
-        let error = resolve(&config(), &[("DOCKER_CONTEXT", "gone")]).expect_err("unknown");
+        let error =
+            resolve(&config(), &[("DOCKER_CONTEXT", "gone")]).expect_err("unknown").to_string();
         assert!(error.contains("unknown Docker context `gone`"), "{error}");
     }
 

@@ -70,7 +70,7 @@ impl Inputs {
         unit: &Unit,
         names: &UnitNames,
     ) -> Result<(), String> {
-        let schemas = TopicSchemas::of_unit(unit)?;
+        let schemas = TopicSchemas::of_unit(unit).map_err(|error| error.to_string())?;
         let group = names.given_group(unit, None);
         let url = unit.programs().find_map(|program| program.registry.as_deref());
         // A suite can run one program on both brokers.
@@ -82,7 +82,9 @@ impl Inputs {
                 continue;
             };
             let registry_id = match &registry {
-                Some(registry) => Some(registry.register(topic, schema).await?),
+                Some(registry) => Some(
+                    registry.register(topic, schema).await.map_err(|error| error.to_string())?,
+                ),
                 None => None,
             };
             let pulsar_schema = (unit.broker == BrokerKind::Pulsar).then(|| {
@@ -99,7 +101,10 @@ impl Inputs {
         let outputs: Vec<&String> = unit.programs().flat_map(|program| &program.outputs).collect();
         for output in outputs {
             if let Some(schema) = schemas.named(output) {
-                registry.register(&topics::resolve(unit, names, output), schema).await?;
+                registry
+                    .register(&topics::resolve(unit, names, output), schema)
+                    .await
+                    .map_err(|error| error.to_string())?;
             }
         }
         Ok(())
@@ -129,7 +134,10 @@ impl Inputs {
     fn encode(&self, item: &mut WorkItem) -> Result<Vec<u8>, String> {
         let mut payload = STANDARD.decode(&item.payload).unwrap_or_default();
         if let Some(encoding) = self.encoding_of(item).filter(|_| !payload.is_empty()) {
-            payload = encoding.schema.encode(&payload, encoding.registry_id)?;
+            payload = encoding
+                .schema
+                .encode(&payload, encoding.registry_id)
+                .map_err(|error| error.to_string())?;
             item.payload = STANDARD.encode(&payload);
         }
         Ok(payload)
@@ -238,7 +246,7 @@ fn registry_at(url: &str, topic: &str, group: &str) -> Result<Registry, String> 
              {broker_host} or {env:NAME}",
         ));
     }
-    Registry::new(&url)
+    Registry::new(&url).map_err(|error| error.to_string())
 }
 
 /// Finds mistakes in a program's messages and schemas before any server starts. `samples` may come
@@ -250,7 +258,8 @@ pub(crate) fn check(program: &ProgramSpec, samples: &[SampleMessage]) -> Result<
     if let Some(url) = &program.registry {
         registry_at(url, "topic", "group")?;
     }
-    let schemas = TopicSchemas::load(&program.message_schemas, &program.topics)?;
+    let schemas = TopicSchemas::load(&program.message_schemas, &program.topics)
+        .map_err(|error| error.to_string())?;
     let is_known = |topic: &String| {
         program.topic_names().any(|name| name == topic)
             || program.topics.is_empty() && topic == "{topic}"
@@ -309,7 +318,10 @@ fn check_fit(
     }
     let text = sample.value.as_ref().or(program.message.as_ref());
     let text = text.ok_or("has a schema but no value: give a message template or samples")?;
-    schema.encode(with_typical_values(text).as_bytes(), None).map(drop)
+    schema
+        .encode(with_typical_values(text).as_bytes(), None)
+        .map(drop)
+        .map_err(|error| error.to_string())
 }
 
 pub(crate) fn with_typical_values(text: &str) -> String {

@@ -165,12 +165,12 @@ async fn violation_after_hello(
     broker: BrokerKind,
 ) -> Option<String> {
     if let Some(line) = probe.input_line(broker) {
-        worker.write_line(line);
+        worker.live.write_line(line);
     }
     let expected_code = match probe {
         ProtocolProbe::Hello => return None,
         ProtocolProbe::InputClosed | ProtocolProbe::InputClosedConnecting => {
-            worker.close_input();
+            worker.live.close_input();
             EXIT_INPUT_CLOSED
         }
         _ => EXIT_INVALID_REQUEST,

@@ -22,7 +22,7 @@ const MESSAGE_LIMIT: u64 = 1000;
 
 /// A worker that is being probed. Dropping it kills the process.
 pub(super) struct ProbedWorker {
-    worker: LiveWorker,
+    pub(super) live: LiveWorker,
     messages: UnboundedReceiver<WorkerMessage>,
 }
 
@@ -57,8 +57,8 @@ impl ProbedWorker {
         // A probe needs only the end of the log, which is kept in memory.
         let log = Path::new("/dev/null");
         let output = OutputConfig { said: sender, claims_max: Some(MESSAGE_LIMIT), log };
-        let worker = LiveWorker::start(spawner, program, process, tag, output, |_pid| {}).await?;
-        Ok(Self { worker, messages })
+        let live = LiveWorker::start(spawner, program, process, tag, output, |_pid| {}).await?;
+        Ok(Self { live, messages })
     }
 
     /// Waits for the message that the worker sends before it has read anything.
@@ -67,7 +67,7 @@ impl ProbedWorker {
             Ok(Some(WorkerMessage::Message(_, message))) => Ok(message),
             Ok(Some(WorkerMessage::Garbage(_, error))) => Err(error),
             Ok(Some(WorkerMessage::Ended(_, exit))) => {
-                let stderr = stderr_clause(&self.worker.log_tail());
+                let stderr = stderr_clause(&self.live.log_tail());
                 Err(format!("the worker ended with {exit} before `hello`{stderr}"))
             }
             Ok(Some(WorkerMessage::Reply(..))) => Err("the worker replied, but got no call".into()),
@@ -80,14 +80,6 @@ impl ProbedWorker {
                 HELLO_TIMEOUT.as_secs()
             )),
         }
-    }
-
-    pub(super) fn write_line(&self, line: String) {
-        self.worker.write_line(line);
-    }
-
-    pub(super) fn close_input(&mut self) {
-        self.worker.close_input();
     }
 
     pub(super) async fn wait_for_exit(&mut self) -> Result<Termination, String> {
@@ -109,18 +101,18 @@ impl ProbedWorker {
         let exit = match timeout(EXIT_TIMEOUT, exited).await {
             Ok(exit) => exit?,
             Err(_) => {
-                let stderr = stderr_clause(&self.worker.log_tail());
+                let stderr = stderr_clause(&self.live.log_tail());
                 let seconds = EXIT_TIMEOUT.as_secs();
                 return Err(format!("the worker was still running after {seconds} s{stderr}"));
             }
         };
-        Ok(Termination { exit, bye, log: self.worker.log_tail() })
+        Ok(Termination { exit, bye, log: self.live.log_tail() })
     }
 }
 
 impl Drop for ProbedWorker {
     fn drop(&mut self) {
         // The kill fails if the worker has already exited, as it usually has.
-        let _ = self.worker.kill();
+        let _ = self.live.kill();
     }
 }

@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::Path;
 
+use super::error::LoadError;
 use crate::names::encoding::decode;
 
-const MAX_FILE_BYTES: u64 = 16 << 20;
-pub(super) const FOLDER_ADVICE: &str = "pass its folder as a further message schema";
+pub(super) const MAX_FILE_BYTES: u64 = 16 << 20;
 
 #[derive(Debug)]
 pub(crate) struct SchemaFile {
@@ -18,20 +18,19 @@ pub(crate) struct SchemaFile {
     pub imports: Vec<String>,
 }
 
-pub(super) fn read_bytes(file: &Path) -> Result<Vec<u8>, String> {
-    let unreadable = |error: std::io::Error| format!("cannot read it: {error}");
-    let metadata = fs::metadata(file).map_err(unreadable)?;
+pub(super) fn read_bytes(file: &Path) -> Result<Vec<u8>, LoadError> {
+    let metadata = fs::metadata(file)?;
     if !metadata.is_file() {
-        return Err(String::from("it is not a regular file"));
+        return Err(LoadError::NotRegular);
     }
     if metadata.len() > MAX_FILE_BYTES {
-        return Err(format!("it exceeds {} MiB", MAX_FILE_BYTES >> 20));
+        return Err(LoadError::TooLarge);
     }
-    fs::read(file).map_err(unreadable)
+    Ok(fs::read(file)?)
 }
 
-pub(super) fn read_text(file: &Path) -> Result<String, String> {
-    let text = decode(&read_bytes(file)?)?;
+pub(super) fn read_text(file: &Path) -> Result<String, LoadError> {
+    let text = decode(&read_bytes(file)?).map_err(LoadError::Syntax)?;
     // Only LF ends a comment in a `.proto` file.
     Ok(if text.contains('\n') { text } else { text.replace('\r', "\n") })
 }

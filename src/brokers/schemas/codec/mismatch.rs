@@ -10,7 +10,7 @@ pub(super) const ANY_KEY: &str = "*";
 /// Keeps decoded messages within the nesting that `serde_json` reads.
 pub(super) const MAX_DEPTH: usize = 120;
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Mismatch {
     /// Field names and item numbers, outermost first.
     path: Vec<String>,

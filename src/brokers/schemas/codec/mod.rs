@@ -5,6 +5,7 @@
 
 pub(crate) mod annotation;
 pub(crate) mod avro;
+pub(crate) mod error;
 pub(crate) mod files;
 pub(crate) mod json;
 mod mismatch;
@@ -17,6 +18,7 @@ use serde_json::Value;
 
 use self::annotation::Annotation;
 use self::avro::{AvroSchema, DecimalString};
+use self::error::{LoadError, Misfit, SchemaError};
 use self::files::{SchemaFile, extension_of};
 use self::mismatch::Mismatch;
 use self::protobuf::{ProtobufSchema, Purpose};
@@ -46,16 +48,16 @@ enum Format {
 
 impl MessageSchema {
     /// The `folders` are searched first for imports and named types.
-    pub(crate) fn read(source: &str, folders: &[PathBuf]) -> Result<Self, String> {
+    pub(crate) fn read(source: &str, folders: &[PathBuf]) -> Result<Self, SchemaError> {
         let format = read_format(source, folders)
-            .map_err(|problem| format!("message schema `{source}`: {problem}"))?;
+            .map_err(|problem| SchemaError::Load { entry: source.to_owned(), problem })?;
         Ok(Self { source: source.to_owned(), format })
     }
 
     /// Encodes a JSON text. The same text always gives the same bytes. With a `schema_id`, they are
     /// in the Confluent wire format.
-    pub(crate) fn encode(&self, text: &[u8], schema_id: Option<u32>) -> Result<Vec<u8>, String> {
-        let body = self.encode_body(text).map_err(|mismatch| self.describe(&mismatch))?;
+    pub(crate) fn encode(&self, text: &[u8], schema_id: Option<u32>) -> Result<Vec<u8>, Misfit> {
+        let body = self.encode_body(text).map_err(|mismatch| self.misfit(mismatch))?;
         let Some(schema_id) = schema_id else { return Ok(body) };
         let mut bytes = vec![MAGIC_BYTE];
         bytes.extend(schema_id.to_be_bytes());
@@ -79,9 +81,9 @@ impl MessageSchema {
                 schema.patch(&bytes, value)
             }
             (Format::Protobuf(schema), Some(Annotation::Original(bytes))) => {
-                schema.patch(&bytes, value)
+                protobuf::patch(&schema.message, &bytes, value)
             }
-            (Format::Protobuf(schema), _) => schema.encode(value),
+            (Format::Protobuf(schema), _) => protobuf::encode(&schema.message, value),
             (Format::Json(_) | Format::Text, _) => Ok(text.to_vec()),
         }
     }
@@ -105,7 +107,7 @@ impl MessageSchema {
 
     /// The JSON text of a message with or without the Confluent header. Some Avro data can be read
     /// in both ways, and then `prefers_header` decides.
-    pub(crate) fn decode(&self, bytes: &[u8], prefers_header: bool) -> Result<String, String> {
+    pub(crate) fn decode(&self, bytes: &[u8], prefers_header: bool) -> Result<String, Misfit> {
         if let Some(text) = self.kept_text(bytes) {
             return Ok(text);
         }
@@ -118,7 +120,7 @@ impl MessageSchema {
     pub(crate) fn decode_sample(
         &self,
         bytes: &[u8],
-    ) -> Result<(String, Option<Annotation>), String> {
+    ) -> Result<(String, Option<Annotation>), Misfit> {
         if let Some(text) = self.kept_text(bytes) {
             return Ok((text, None));
         }
@@ -134,22 +136,22 @@ impl MessageSchema {
         purpose: Purpose,
         bytes: &'a [u8],
         prefers_header: bool,
-    ) -> Result<(Value, &'a [u8]), String> {
+    ) -> Result<(Value, &'a [u8]), Misfit> {
         let decode = |body: &'a [u8]| {
             let decoded = match &self.format {
                 Format::Avro(schema) => schema.decode(body),
-                Format::Protobuf(schema) => schema.decode(body, purpose),
+                Format::Protobuf(schema) => protobuf::decode(&schema.message, body, purpose),
                 Format::Json(_) | Format::Text => Err(Mismatch::new("must be text in UTF-8")),
             };
-            decoded.map(|value| (value, body)).map_err(|mismatch| self.describe(&mismatch))
+            decoded.map(|value| (value, body)).map_err(|mismatch| self.misfit(mismatch))
         };
         let Some(body) = self.without_header(bytes) else { return decode(bytes) };
         let (likely, other) = if prefers_header { (body, bytes) } else { (bytes, body) };
         decode(likely).or_else(|problem| decode(other).map_err(|_| problem))
     }
 
-    fn describe(&self, mismatch: &Mismatch) -> String {
-        format!("does not fit {}: {mismatch}", self.source)
+    fn misfit(&self, mismatch: Mismatch) -> Misfit {
+        Misfit { schema: self.source.clone(), mismatch }
     }
 
     /// Tells which message of a `.proto` file follows. The numbers have Avro's encoding.
@@ -196,7 +198,7 @@ impl MessageSchema {
     }
 }
 
-fn read_format(source: &str, folders: &[PathBuf]) -> Result<Format, String> {
+fn read_format(source: &str, folders: &[PathBuf]) -> Result<Format, LoadError> {
     if source == STRING_SOURCE {
         return Ok(Format::Text);
     }
@@ -204,9 +206,7 @@ fn read_format(source: &str, folders: &[PathBuf]) -> Result<Format, String> {
         return match read_format(definition, folders) {
             Ok(Format::Avro(schema)) => Ok(Format::Json(schema)),
             Err(problem) if definition.contains(".avsc") => Err(problem),
-            _ => Err(String::from(
-                "Pulsar defines a JSON schema in Avro's notation: give an .avsc file",
-            )),
+            _ => Err(LoadError::NotAvro),
         };
     }
     let (file, message) = match source.rsplit_once('#') {
@@ -219,10 +219,7 @@ fn read_format(source: &str, folders: &[PathBuf]) -> Result<Format, String> {
         "binpb" | "desc" | "protoset" | "pb" | "bin" | "dsc" | "fds" => {
             ProtobufSchema::from_descriptor_set(file, message).map(Format::Protobuf)
         }
-        "avdl" => Err(String::from("convert it to .avsc files with `avro-tools idl2schemata`")),
-        _ => Err(String::from(
-            "expected [TOPIC=]FILE[#MESSAGE], with an .avsc or .proto file or a descriptor set \
-             (.binpb, .desc), an existing folder of imports, or on Pulsar json:FILE or string",
-        )),
+        "avdl" => Err(LoadError::AvroIdl),
+        _ => Err(LoadError::UnknownFormat),
     }
 }

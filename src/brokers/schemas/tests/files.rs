@@ -39,9 +39,9 @@ fn avro_types_of_several_files_become_one_schema() {
 fn a_missing_or_ambiguous_avro_type_is_named() {
     let other = TIER.replace("NEW", "OLD");
     let files = [("s.avsc", SALE), ("b.avsc", BUYER), ("t.avsc", TIER), ("u.avsc", other.as_str())];
-    let error = load_files(&files[..2], &["s.avsc"]).expect_err("refused");
+    let error = load_files(&files[..2], &["s.avsc"]).expect_err("refused").to_string();
     assert!(error.contains("defines the type `crm.Tier`"), "{error}");
-    let error = load_files(&files, &["s.avsc"]).expect_err("refused");
+    let error = load_files(&files, &["s.avsc"]).expect_err("refused").to_string();
     assert!(error.contains("`crm.Tier` differs between"), "{error}");
 }
 
@@ -59,7 +59,7 @@ fn protobuf_imports_come_from_given_folders_and_buf_modules() {
         let bytes = loaded.expect("a schema").encode(br#"{"buyer": {"id": 7}}"#, None);
         assert_eq!(bytes, Ok(from_hex("0a020807")));
     }
-    let error = load_files(&[sale, buyer], &[sale.0]).expect_err("refused");
+    let error = load_files(&[sale, buyer], &[sale.0]).expect_err("refused").to_string();
     assert!(error.contains("not found: crm/buyer.proto"), "{error}");
 }
 
@@ -82,7 +82,8 @@ fn common_protobuf_imports_need_no_files() {
 #[test]
 fn an_edition_is_read_from_a_descriptor_set() {
     let source = "// A sale.\nedition = \"2023\"; message Sale {}";
-    let error = load_files(&[("sale.proto", source)], &["sale.proto"]).expect_err("refused");
+    let error =
+        load_files(&[("sale.proto", source)], &["sale.proto"]).expect_err("refused").to_string();
     assert!(error.contains("edition") && error.contains("buf build"), "{error}");
 
     let fields = json!([
@@ -112,5 +113,7 @@ fn an_edition_is_read_from_a_descriptor_set() {
     let bytes = from_hex("08001801180223080324");
     assert_eq!(schema.encode(message, None).as_ref(), Ok(&bytes));
     assert!(schema.decode(&bytes, false).expect("JSON").contains(r#""d":{"a":3"#));
-    assert!(schema.encode(b"{}", None).expect_err("refused").contains("`a` is required"));
+    assert!(
+        schema.encode(b"{}", None).expect_err("refused").to_string().contains("`a` is required")
+    );
 }

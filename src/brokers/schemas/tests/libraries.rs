@@ -17,7 +17,7 @@ fn run_script(script: &str, step: &str, dir: &Path) {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
-fn convert(case: &Value) -> Result<Value, String> {
+fn convert(case: &Value) -> Result<Value, Box<dyn std::error::Error>> {
     let text_of = |name: &str| case[name].as_str().expect("a string");
     let schema = load_schema(text_of("schema"), &[])?;
     let bytes = from_hex(text_of("hex"));

@@ -19,7 +19,7 @@ fn proto2(fields: &str) -> Arc<MessageSchema> {
     load_files(&[("r.proto", &text)], &["r.proto"]).expect("a schema")
 }
 
-fn encode_field(schema: &MessageSchema, value: &str) -> Result<Vec<u8>, String> {
+fn encode_field(schema: &MessageSchema, value: &str) -> Result<Vec<u8>, Misfit> {
     schema.encode(format!(r#"{{"v": {value}}}"#).as_bytes(), None)
 }
 
@@ -49,7 +49,7 @@ fn a_default_is_bytes_and_matters_only_where_it_is_used() {
     let invalid = avro(r#""string", "default": null"#);
     assert_eq!(encode_field(&invalid, r#""a""#), Ok(from_hex("0261")));
     for schema in [invalid, avro(r#""R", "default": {}"#)] {
-        let error = schema.encode(b"{}", None).expect_err("refused");
+        let error = schema.encode(b"{}", None).expect_err("refused").to_string();
         assert!(error.contains("`v` is missing, and its default is invalid"), "{error}");
     }
 }
@@ -78,10 +78,10 @@ fn a_value_that_would_change_is_refused_with_its_field() {
         (proto2("optional google.protobuf.Value v = 1;"), "9007199254740993", "than a double"),
         (time, r#""2025-01-01T00:00:00.0000000001Z""#, "Timestamp"),
     ] {
-        let error = encode_field(&schema, value).expect_err(value);
+        let error = encode_field(&schema, value).expect_err(value).to_string();
         assert!(error.contains("`v`") && error.contains(expected), "{error}");
     }
-    let error = encode_field(&avro(r#""int""#), r#"1, "v": 2"#).expect_err("refused");
+    let error = encode_field(&avro(r#""int""#), r#"1, "v": 2"#).expect_err("refused").to_string();
     assert!(error.contains("repeats a name"), "{error}");
 }
 
@@ -106,8 +106,10 @@ fn a_binary_sample_keeps_the_bytes_around_its_new_id() {
 #[test]
 fn damaged_data_cannot_claim_unbounded_work() {
     let nulls = avro(r#"{"type": "array", "items": "null"}"#);
-    let error = nulls.decode(&from_hex("feffffffffffff7f"), false).expect_err("refused");
+    let error =
+        nulls.decode(&from_hex("feffffffffffff7f"), false).expect_err("refused").to_string();
     assert!(error.contains("limit of"), "{error}");
-    let error = avro(r#"["null", "R"]"#).decode(&[2; 10_000], false).expect_err("refused");
+    let error =
+        avro(r#"["null", "R"]"#).decode(&[2; 10_000], false).expect_err("refused").to_string();
     assert!(error.contains("levels deep"), "{error}");
 }

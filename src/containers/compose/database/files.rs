@@ -5,6 +5,7 @@ use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use crate::containers::compose::mounts::file_mounts;
 use crate::containers::compose::project::{Project, Service, Volume};
 use crate::process::container::upload::{Content, Entry};
 
@@ -58,17 +59,10 @@ pub(super) fn mounted_files(project: &Project, service: &Service) -> MountedFile
     for bind in service.volumes.iter().filter(|volume| is_input(service, volume)) {
         files.insert(PathBuf::from(&bind.target), Source::Host(PathBuf::from(&bind.source)));
     }
-    for (folder, mounts, definitions) in [
-        ("/run/secrets", &service.secrets, &project.secrets),
-        ("/", &service.configs, &project.configs),
-    ] {
-        for mount in mounts {
-            let Some(definition) = definitions.get(&mount.source) else { continue };
-            let target = Path::new(folder).join(mount.target.as_ref().unwrap_or(&mount.source));
-            let file = definition.file.clone().filter(|file| file.exists()).map(Source::Host);
-            let source = file.or_else(|| definition.content.clone().map(Source::Inline));
-            files.extend(source.map(|source| (target, source)));
-        }
+    for (target, definition) in file_mounts(project, service) {
+        let file = definition.file.clone().filter(|file| file.exists()).map(Source::Host);
+        let source = file.or_else(|| definition.content.clone().map(Source::Inline));
+        files.extend(source.map(|source| (target, source)));
     }
     files
 }

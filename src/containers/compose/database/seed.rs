@@ -6,16 +6,14 @@ use std::fmt::Display;
 use std::path::PathBuf;
 
 use bollard::container::LogOutput;
-use bollard::exec::{StartExecOptions, StartExecResults};
 use bollard::models::{ContainerConfig, ContainerCreateBody, ExecConfig, HealthConfig, HostConfig};
 use bollard::query_parameters::{
-    CommitContainerOptionsBuilder, CreateContainerOptions, KillContainerOptionsBuilder,
-    RemoveImageOptions, StartContainerOptions,
+    CommitContainerOptionsBuilder, KillContainerOptionsBuilder, RemoveImageOptions,
 };
-use futures_util::StreamExt;
 
 use super::{DatabaseSettings, PostgresService, settings};
-use crate::containers::engine::{DockerEngine, ServerContainer, log_text};
+use crate::containers::engine::{DockerEngine, ServerContainer};
+use crate::containers::output;
 use crate::env::EnvError;
 use crate::evidence::secrets::redact_log;
 use crate::process::container::upload::upload;
@@ -65,7 +63,7 @@ impl SeedContainer {
             host_config: Some(HostConfig { network_mode, ..HostConfig::default() }),
             ..ContainerCreateBody::default()
         };
-        let created = docker.create_container(None::<CreateContainerOptions>, body).await;
+        let created = docker.create_container(None, body).await;
         let id = created.map_err(failed)?.id;
         let container = Self { engine: engine.clone(), id, image_command, major_version: 0 };
         match container.start_and_probe().await {
@@ -78,7 +76,7 @@ impl SeedContainer {
     }
 
     async fn start_and_probe(&self) -> Result<u32, EnvError> {
-        let started = self.engine.docker().start_container(&self.id, None::<StartContainerOptions>);
+        let started = self.engine.docker().start_container(&self.id, None);
         started.await.map_err(failed)?;
         let output = self.run_step(ROOT, None, "probe", &[]).await?;
         let version: u32 = output.parse().map_err(failed)?;
@@ -131,9 +129,7 @@ impl SeedContainer {
     }
 
     pub(crate) async fn remove(&self) {
-        if let Err(error) = self.engine.remove_container(&self.id).await {
-            tracing::warn!(%error, "cannot remove a container; run `ackproof clean`");
-        }
+        self.engine.remove_container_or_warn(&self.id).await;
     }
 
     async fn mount(&self, server: &PostgresService) -> Result<(), EnvError> {
@@ -167,24 +163,19 @@ impl SeedContainer {
             cmd: Some([bash(SEED_SCRIPT), vec![step.to_owned()], arguments.to_vec()].concat()),
             user: Some(user.to_owned()),
             env: Some(variables.iter().map(|(name, value)| format!("{name}={value}")).collect()),
-            attach_stdout: Some(true),
-            attach_stderr: Some(true),
             ..ExecConfig::default()
         };
-        let docker = self.engine.docker();
-        let exec = docker.create_exec(&self.id, config).await.map_err(failed)?;
-        let started = docker.start_exec(&exec.id, None::<StartExecOptions>).await;
+        let (chunks, exit_code) =
+            output::exec(self.engine.docker(), &self.id, config).await.map_err(failed)?;
         let mut stdout = String::new();
         let mut stderr = String::new();
-        if let StartExecResults::Attached { mut output, .. } = started.map_err(failed)? {
-            while let Some(chunk) = output.next().await {
-                match chunk.map_err(failed)? {
-                    chunk @ LogOutput::StdErr { .. } => stderr.push_str(&log_text(chunk)),
-                    chunk => stdout.push_str(&log_text(chunk)),
-                }
+        for chunk in chunks.map_err(failed)? {
+            match chunk {
+                LogOutput::StdErr { .. } => stderr.push_str(&chunk.to_string()),
+                _ => stdout.push_str(&chunk.to_string()),
             }
         }
-        if docker.inspect_exec(&exec.id).await.map_err(failed)?.exit_code == Some(0) {
+        if exit_code == Some(0) {
             return Ok(stdout.trim_end_matches('\n').to_owned());
         }
         // The engine reports on standard output that it cannot start a command.

@@ -98,7 +98,7 @@ impl ActiveStep {
                     }
                     _ => PollOutcome::NotYet(format!("{leader:?}")),
                 },
-                Err(error) => PollOutcome::NotYet(error),
+                Err(error) => PollOutcome::NotYet(error.to_string()),
             }
         });
         elected.await.map_err(|timeout| EnvError::new("cluster", timeout))

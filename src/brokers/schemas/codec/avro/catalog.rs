@@ -7,7 +7,8 @@ use std::{env, fs, vec};
 
 use serde_json::Value;
 
-use super::super::files::{FOLDER_ADVICE, extension_of, read_text};
+use super::super::error::LoadError;
+use super::super::files::{extension_of, read_text};
 use super::super::json::without_comments;
 
 /// The attributes that hold further schemas.
@@ -41,9 +42,9 @@ pub(super) struct Catalog {
 }
 
 /// The text without comments, and its JSON.
-pub(super) fn read_schema(file: &Path) -> Result<(String, Value), String> {
+pub(super) fn read_schema(file: &Path) -> Result<(String, Value), LoadError> {
     let text = without_comments(&read_text(file)?);
-    let schema = serde_json::from_str(&text).map_err(|error| format!("invalid JSON: {error}"))?;
+    let schema = serde_json::from_str(&text)?;
     Ok((text, schema))
 }
 
@@ -68,7 +69,7 @@ impl Catalog {
     }
 
     /// The definition states its namespace, so it can be placed inside any other.
-    pub(super) fn find(&mut self, full_name: &str) -> Result<Value, String> {
+    pub(super) fn find(&mut self, full_name: &str) -> Result<Value, LoadError> {
         loop {
             let mut found = self.definitions.iter().filter(|other| other.full_name == full_name);
             if let Some(nearest) = found.next() {
@@ -77,26 +78,22 @@ impl Catalog {
                         && outline(&other.schema) != outline(&nearest.schema)
                 });
                 let Some(rival) = rival else { return Ok(nearest.schema.clone()) };
-                return Err(format!(
-                    "the type `{full_name}` differs between {} and {}: for the right one, \
-                     {FOLDER_ADVICE}",
-                    nearest.file.display(),
-                    rival.file.display()
-                ));
+                let name = full_name.to_owned();
+                return Err(LoadError::Ambiguous(name, nearest.file.clone(), rival.file.clone()));
             }
             let files = self.unsearched.next().as_ref().and_then(schema_files);
             self.add_files(files.ok_or_else(|| self.not_found(full_name))?);
         }
     }
 
-    fn not_found(&self, full_name: &str) -> String {
-        let problem = format!("no .avsc file near it defines the type `{full_name}`");
+    fn not_found(&self, full_name: &str) -> LoadError {
+        let name = full_name.to_owned();
         let mut names = self.definitions.iter().map(|definition| &definition.full_name);
         let similar = names.find(|name| split_name(name).1 == split_name(full_name).1);
-        match (similar, &self.unreadable) {
-            (Some(name), _) => format!("{problem}: did you mean `{name}`?"),
-            (None, Some(cause)) => format!("{problem}: {FOLDER_ADVICE}, or correct {cause}"),
-            (None, None) => format!("{problem}: correct the name, or {FOLDER_ADVICE}"),
+        match (similar.cloned(), self.unreadable.clone()) {
+            (Some(similar), _) => LoadError::OtherNamespace { name, similar },
+            (None, Some(cause)) => LoadError::IncompleteSearch { name, cause },
+            (None, None) => LoadError::Undefined { name },
         }
     }
 

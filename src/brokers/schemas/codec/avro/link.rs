@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+use super::super::error::LoadError;
 use super::super::mismatch::MAX_DEPTH;
 use super::catalog::{Catalog, defined_name, outline, qualify, read_schema, split_name};
 
@@ -13,29 +14,22 @@ const PRIMITIVES: [&str; 8] =
     ["null", "boolean", "int", "long", "float", "double", "bytes", "string"];
 const COMPLEX_TYPES: [&str; 6] = ["record", "error", "enum", "fixed", "array", "map"];
 
-pub(super) struct Linked {
-    pub schema: Value,
-    /// The file's own text, if the schema needs no other file.
-    pub text: String,
-}
-
 struct Linker {
     catalog: Catalog,
     /// The outline of each type that is defined so far, by full name.
     defined: BTreeMap<String, Value>,
 }
 
+/// Returns the text and its JSON. The text is the file's own, if the schema needs no other file.
 /// `type_name` selects one of the file's types, and may lack its namespace.
 pub(super) fn link(
     file: &Path,
     type_name: Option<&str>,
     folders: &[PathBuf],
-) -> Result<Linked, String> {
+) -> Result<(String, Value), LoadError> {
     let (text, written) = read_schema(file)?;
     if written["schema"].is_string() && written["type"].is_null() {
-        return Err(String::from(
-            "it is a registry's response: save the output of `jq -r .schema`",
-        ));
+        return Err(LoadError::RegistryResponse);
     }
     let catalog = Catalog::new(file, &written, folders);
     let mut schema = match type_name {
@@ -44,22 +38,22 @@ pub(super) fn link(
     };
     Linker { catalog, defined: BTreeMap::new() }.link(&mut schema, "", 0)?;
     let text = if schema == written { text } else { schema.to_string() };
-    Ok(Linked { schema, text })
+    Ok((text, schema))
 }
 
-fn select(full_names: &[&str], name: &str) -> Result<Value, String> {
+fn select(full_names: &[&str], name: &str) -> Result<Value, LoadError> {
     let mut matching =
         full_names.iter().filter(|full| **full == name || split_name(full).1 == name);
     match (matching.next(), matching.next()) {
         (Some(only), None) => Ok(Value::from(*only)),
-        _ => Err(format!("name one of its types as FILE#MESSAGE: {}", full_names.join(", "))),
+        _ => Err(LoadError::TypeNotChosen { names: full_names.join(", ") }),
     }
 }
 
 impl Linker {
-    fn link(&mut self, schema: &mut Value, namespace: &str, depth: usize) -> Result<(), String> {
+    fn link(&mut self, schema: &mut Value, namespace: &str, depth: usize) -> Result<(), LoadError> {
         if depth > MAX_DEPTH {
-            return Err(format!("its types are nested more than {MAX_DEPTH} levels deep"));
+            return Err(LoadError::TooDeep);
         }
         match schema {
             Value::String(name) => {
@@ -76,26 +70,35 @@ impl Linker {
         }
     }
 
-    fn missing_definition(&mut self, name: &str, namespace: &str) -> Result<Option<Value>, String> {
+    fn missing_definition(
+        &mut self,
+        name: &str,
+        namespace: &str,
+    ) -> Result<Option<Value>, LoadError> {
         let full_name = qualify(name, namespace);
         if PRIMITIVES.contains(&name) || self.defined.contains_key(&full_name) {
             return Ok(None);
         }
         if COMPLEX_TYPES.contains(&name) {
-            return Err(format!(r#"`{name}` is no type by itself: write {{"type": "{name}", …}}"#));
+            return Err(LoadError::BareComplexType(name.to_owned()));
         }
         // Java also finds a type that has no namespace.
         let found = self.catalog.find(&full_name);
         found.or_else(|problem| self.catalog.find(name).map_err(|_| problem)).map(Some)
     }
 
-    fn link_object(&mut self, schema: &mut Value, outer: &str, depth: usize) -> Result<(), String> {
+    fn link_object(
+        &mut self,
+        schema: &mut Value,
+        outer: &str,
+        depth: usize,
+    ) -> Result<(), LoadError> {
         let full_name = defined_name(schema, outer);
         if let Some(name) = &full_name
             && let Some(earlier) = self.defined.insert(name.clone(), outline(schema))
         {
             if earlier != outline(schema) {
-                return Err(format!("the type `{name}` has two different definitions"));
+                return Err(LoadError::Redefined(name.clone()));
             }
             // A leading dot stands for no namespace.
             let dot = if name.contains('.') || outer.is_empty() { "" } else { "." };
@@ -125,7 +128,7 @@ impl Linker {
         record: &mut Value,
         namespace: &str,
         depth: usize,
-    ) -> Result<(), String> {
+    ) -> Result<(), LoadError> {
         let fields = record.get_mut("fields").and_then(Value::as_array_mut).into_iter().flatten();
         for schema in fields.filter_map(|field| field.get_mut("type")) {
             // The record, its list and the field each add a level of JSON.

@@ -23,6 +23,7 @@ use self::read::Reader;
 pub(crate) use self::spelling::{Author, DecimalEncoding, DecimalString};
 use self::types::Types;
 use self::write::{Mode, Writer};
+use super::error::LoadError;
 use super::mismatch::Mismatch;
 
 #[derive(Debug)]
@@ -33,8 +34,8 @@ pub(super) struct AvroSchema {
 }
 
 /// The schema of a file, with the definitions that it needs from other files.
-pub(crate) fn linked_schema(file: &Path) -> Result<Value, String> {
-    link::link(file, None, &[]).map(|linked| linked.schema)
+pub(crate) fn linked_schema(file: &Path) -> Result<Value, LoadError> {
+    link::link(file, None, &[]).map(|(_, schema)| schema)
 }
 
 impl AvroSchema {
@@ -42,9 +43,9 @@ impl AvroSchema {
         file: &Path,
         type_name: Option<&str>,
         folders: &[PathBuf],
-    ) -> Result<Self, String> {
-        let linked = link::link(file, type_name, folders)?;
-        Ok(Self { text: linked.text, types: Types::parse(linked.schema)? })
+    ) -> Result<Self, LoadError> {
+        let (text, schema) = link::link(file, type_name, folders)?;
+        Ok(Self { text, types: Types::parse(schema)? })
     }
 
     /// Without an `encoding`, the message's own strings must show it.

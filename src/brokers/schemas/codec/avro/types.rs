@@ -6,6 +6,7 @@ use apache_avro::Schema;
 use apache_avro::schema::{DecimalSchema, InnerDecimalSchema, RecordField};
 use serde_json::Value;
 
+use super::super::error::LoadError;
 use super::names;
 
 /// Bounds the work for one message. Null takes no bytes, so a few bytes can claim any number.
@@ -22,11 +23,10 @@ pub(super) struct Types {
 }
 
 impl Types {
-    pub(super) fn parse(mut json: Value) -> Result<Self, String> {
+    pub(super) fn parse(mut json: Value) -> Result<Self, LoadError> {
         names::accept_all();
         simplify(&mut json);
-        let root = Schema::parse_str(&json.to_string())
-            .map_err(|error| format!("invalid Avro schema: {error}"))?;
+        let root = Schema::parse_str(&json.to_string())?;
         let mut definitions = BTreeMap::new();
         collect_definitions(&root, &mut definitions);
         Ok(Self { root, definitions })

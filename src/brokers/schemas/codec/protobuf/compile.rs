@@ -12,10 +12,11 @@ use prost_reflect::{
 };
 use protox::file::{File, FileResolver, GoogleFileResolver};
 
-use super::super::files::{FOLDER_ADVICE, read_text};
+use super::super::error::LoadError;
+use super::super::files::read_text;
 use super::super::json::without_comments;
 use super::bundled;
-use super::descriptor_set::{self, BUILD_ADVICE};
+use super::descriptor_set;
 use super::roots::buf_roots;
 
 const MAX_FILES: usize = 1000;
@@ -32,13 +33,13 @@ impl FileResolver for Sources {
 
 /// Imports are looked up in the `folders`, in Buf's modules, in the file's folder and those above
 /// it, and among the bundled types.
-pub(crate) fn compile(file: &Path, folders: &[PathBuf]) -> Result<FileDescriptor, String> {
-    let path = file.canonicalize().map_err(|error| format!("cannot read it: {error}"))?;
+pub(crate) fn compile(file: &Path, folders: &[PathBuf]) -> Result<FileDescriptor, LoadError> {
+    let path = file.canonicalize()?;
     let declared = [folders.to_vec(), buf_roots(&path)?].concat();
     let mut roots: Vec<PathBuf> = declared.iter().flat_map(|root| root.canonicalize()).collect();
     roots.extend(path.ancestors().skip(1).map(Path::to_owned));
     let name = roots.iter().find_map(|root| path.strip_prefix(root).ok()?.to_str());
-    let name = name.ok_or("its name is not UTF-8")?;
+    let name = name.ok_or(LoadError::FileName)?;
     let (mut sources, missing) = load_imports(parse(name, &read_text(&path)?)?, &roots)?;
     if !missing.is_empty() {
         for file in sources.0.values_mut() {
@@ -46,38 +47,31 @@ pub(crate) fn compile(file: &Path, folders: &[PathBuf]) -> Result<FileDescriptor
         }
     }
     let mut compiler = protox::Compiler::with_file_resolver(sources);
-    compiler.include_imports(true).open_file(name).map_err(|error| explain(&error, &missing))?;
-    let pool = DescriptorPool::decode(compiler.encode_file_descriptor_set().as_slice())
-        .map_err(|error| error.to_string())?;
+    compiler.include_imports(true).open_file(name).map_err(|error| explain(error, missing))?;
+    let pool = DescriptorPool::decode(compiler.encode_file_descriptor_set().as_slice())?;
     descriptor_set::check_map_entries(&pool)?;
-    pool.get_file_by_name(name).ok_or_else(|| String::from("it was not compiled"))
+    pool.get_file_by_name(name).ok_or(LoadError::NotCompiled)
 }
 
-/// Only the debug form of an error has its line and column.
-fn explain(error: &protox::Error, missing: &BTreeSet<String>) -> String {
+fn explain(error: protox::Error, missing: BTreeSet<String>) -> LoadError {
     if missing.is_empty() {
-        return format!("{error:?}");
+        return error.into();
     }
-    let names: Vec<&str> = missing.iter().map(String::as_str).collect();
-    format!(
-        "{error:?}. Imports that were not found: {}. For each one with types, {FOLDER_ADVICE}, as \
-         for `protoc -I`, or {BUILD_ADVICE}",
-        names.join(", ")
-    )
+    LoadError::MissingImports { error, names: Vec::from_iter(missing).join(", ") }
 }
 
-fn parse(name: &str, source: &str) -> Result<File, String> {
+fn parse(name: &str, source: &str) -> Result<File, LoadError> {
     File::from_source(name, source).map_err(|error| {
         if without_comments(source).trim_start().starts_with("edition") {
-            format!("{name} has a Protobuf edition, which ackproof cannot compile: {BUILD_ADVICE}")
+            LoadError::EditionInSource(name.to_owned())
         } else {
-            format!("{error:?}")
+            LoadError::Protobuf(error)
         }
     })
 }
 
 /// Also returns the names of the imports that are not found.
-fn load_imports(root: File, roots: &[PathBuf]) -> Result<(Sources, BTreeSet<String>), String> {
+fn load_imports(root: File, roots: &[PathBuf]) -> Result<(Sources, BTreeSet<String>), LoadError> {
     let mut pending = root.file_descriptor_proto().dependency.clone();
     let mut sources = Sources(BTreeMap::from([(root.name().to_owned(), root)]));
     let mut missing = BTreeSet::new();
@@ -86,11 +80,12 @@ fn load_imports(root: File, roots: &[PathBuf]) -> Result<(Sources, BTreeSet<Stri
             continue;
         }
         if sources.0.len() == MAX_FILES {
-            return Err(format!("it imports more than {MAX_FILES} files: {BUILD_ADVICE}"));
+            return Err(LoadError::TooManyImports(MAX_FILES));
         }
         let path = roots.iter().map(|root| root.join(&name)).find(|path| path.is_file());
         let source = path.as_deref().map(read_text).transpose();
-        let source = source.map_err(|problem| format!("{name}: {problem}"))?;
+        let source =
+            source.map_err(|error| LoadError::InFile(name.clone().into(), error.into()))?;
         let Some(source) = source.or_else(|| bundled::source(&name)) else {
             missing.insert(name);
             continue;
@@ -106,7 +101,7 @@ fn load_imports(root: File, roots: &[PathBuf]) -> Result<(Sources, BTreeSet<Stri
 fn without_imports(
     mut file: FileDescriptorProto,
     names: &BTreeSet<String>,
-) -> Result<File, String> {
+) -> Result<File, LoadError> {
     let public = std::mem::take(&mut file.public_dependency);
     file.weak_dependency.clear();
     for (index, import) in (0..).zip(std::mem::take(&mut file.dependency)) {
@@ -120,7 +115,7 @@ fn without_imports(
     }
     let mut descriptor = file.transcode_to_dynamic();
     remove_custom_options(&mut descriptor);
-    let file = descriptor.transcode_to().map_err(|error| error.to_string())?;
+    let file = descriptor.transcode_to()?;
     Ok(File::from_file_descriptor_proto(file))
 }
 

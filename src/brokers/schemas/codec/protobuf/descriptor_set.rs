@@ -11,10 +11,8 @@ use prost_reflect::{
     DescriptorPool, DynamicMessage, Kind, MessageDescriptor, ReflectMessage as _, Value,
 };
 
+use super::super::error::LoadError;
 use super::super::files::read_bytes;
-
-pub(super) const BUILD_ADVICE: &str = "pass a descriptor set, from `buf build -o set.binpb` or \
-    `protoc --include_imports -o set.binpb FILE`";
 
 /// A field of `google.protobuf.FeatureSet`, and a value that is not its default.
 type Feature = (&'static str, i32);
@@ -32,10 +30,10 @@ pub(super) struct DescriptorSet {
     pub originals: BTreeMap<String, Vec<u8>>,
 }
 
-pub(super) fn read(path: &Path) -> Result<DescriptorSet, String> {
+pub(super) fn read(path: &Path) -> Result<DescriptorSet, LoadError> {
     let descriptor = FileDescriptorSet::default().descriptor();
     let mut set = DynamicMessage::decode(descriptor, read_bytes(path)?.as_slice())
-        .map_err(|_| format!("it is damaged or has another format: {BUILD_ADVICE}"))?;
+        .map_err(|_| LoadError::DamagedSet)?;
     let mut originals = BTreeMap::new();
     for file in children(&mut set, "file") {
         file.clear_field_by_name("source_code_info");
@@ -53,17 +51,17 @@ pub(super) fn read(path: &Path) -> Result<DescriptorSet, String> {
                 let syntax = if has_closed_enums(file) { "proto2" } else { "proto3" };
                 file.set_field_by_name("syntax", Value::String(String::from(syntax)));
             }
-            _ => return Err(format!("{name} must use proto2, proto3, or edition 2023 or 2024")),
+            _ => return Err(LoadError::UnknownEdition(name)),
         }
     }
-    let pool = DescriptorPool::decode(set.encode_to_vec().as_slice())
-        .map_err(|error| format!("{error}: {BUILD_ADVICE}"))?;
+    let pool =
+        DescriptorPool::decode(set.encode_to_vec().as_slice()).map_err(LoadError::InvalidSet)?;
     check_map_entries(&pool)?;
     Ok(DescriptorSet { pool, originals })
 }
 
 /// The library accepts any message as the entry of a map, and panics when it is used.
-pub(super) fn check_map_entries(pool: &DescriptorPool) -> Result<(), String> {
+pub(super) fn check_map_entries(pool: &DescriptorPool) -> Result<(), LoadError> {
     let is_valid = |entry: &MessageDescriptor| {
         let (Some(key), Some(value)) = (entry.get_field(1), entry.get_field(2)) else {
             return false;
@@ -75,7 +73,7 @@ pub(super) fn check_map_entries(pool: &DescriptorPool) -> Result<(), String> {
         !(is_invalid_key || key.is_list() || value.is_list() || value.is_map())
     };
     match pool.all_messages().find(|message| message.is_map_entry() && !is_valid(message)) {
-        Some(entry) => Err(format!("`{}` is not a valid entry of a map", entry.full_name())),
+        Some(entry) => Err(LoadError::MapEntry(entry.full_name().to_owned())),
         None => Ok(()),
     }
 }

@@ -19,19 +19,21 @@ use std::path::{Path, PathBuf};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use prost_reflect::{FileDescriptor, MessageDescriptor};
-use serde_json::{Value, json};
+use serde_json::json;
 
 pub(crate) use self::compile::compile;
-pub(super) use self::read::Purpose;
+pub(super) use self::patch::patch;
+pub(super) use self::read::{Purpose, decode};
+pub(super) use self::write::encode;
+use super::error::LoadError;
 use super::files::SchemaFile;
-use super::mismatch::Mismatch;
 
 /// A registry has these files already.
 const BUILT_IN: [&str; 3] = ["google/protobuf/", "google/type/", "confluent/"];
 
 #[derive(Debug)]
 pub(super) struct ProtobufSchema {
-    message: MessageDescriptor,
+    pub message: MessageDescriptor,
     /// By name, the descriptors of files with an edition, before they were converted.
     originals: BTreeMap<String, Vec<u8>>,
 }
@@ -41,12 +43,12 @@ impl ProtobufSchema {
         file: &Path,
         name: Option<&str>,
         folders: &[PathBuf],
-    ) -> Result<Self, String> {
+    ) -> Result<Self, LoadError> {
         let message = find_message(&[compile(file, folders)?], name)?;
         Ok(Self { message, originals: BTreeMap::new() })
     }
 
-    pub(super) fn from_descriptor_set(file: &Path, name: Option<&str>) -> Result<Self, String> {
+    pub(super) fn from_descriptor_set(file: &Path, name: Option<&str>) -> Result<Self, LoadError> {
         let set = descriptor_set::read(file)?;
         let mut files: Vec<FileDescriptor> = set.pool.files().filter(is_own).collect();
         if name.is_none() {
@@ -54,19 +56,6 @@ impl ProtobufSchema {
             files.retain(|file| !imported.contains(file));
         }
         Ok(Self { message: find_message(&files, name)?, originals: set.originals })
-    }
-
-    pub(super) fn encode(&self, value: &Value) -> Result<Vec<u8>, Mismatch> {
-        write::encode(&self.message, value)
-    }
-
-    /// Encodes a value that was decoded from `original` and then edited.
-    pub(super) fn patch(&self, original: &[u8], value: &Value) -> Result<Vec<u8>, Mismatch> {
-        patch::patch(&self.message, original, value)
-    }
-
-    pub(super) fn decode(&self, bytes: &[u8], purpose: Purpose) -> Result<Value, Mismatch> {
-        read::decode(&self.message, bytes, purpose)
     }
 
     /// The message's place in its file.
@@ -129,7 +118,10 @@ fn is_own(file: &FileDescriptor) -> bool {
 }
 
 /// The name may lack its package. Without a name, the files must have one message.
-fn find_message(files: &[FileDescriptor], name: Option<&str>) -> Result<MessageDescriptor, String> {
+fn find_message(
+    files: &[FileDescriptor],
+    name: Option<&str>,
+) -> Result<MessageDescriptor, LoadError> {
     let messages: Vec<MessageDescriptor> =
         files.iter().flat_map(FileDescriptor::messages).collect();
     let named_in = |file: &FileDescriptor| {
@@ -146,11 +138,11 @@ fn find_message(files: &[FileDescriptor], name: Option<&str>) -> Result<MessageD
         return Ok(only.clone());
     }
     if messages.is_empty() {
-        return Err(String::from("it defines no message"));
+        return Err(LoadError::NoMessage);
     }
     let names: Vec<&str> = messages
         .iter()
         .map(|message| if files.len() == 1 { message.name() } else { message.full_name() })
         .collect();
-    Err(format!("name one of its messages as FILE#MESSAGE: {}", names.join(", ")))
+    Err(LoadError::MessageNotChosen { names: names.join(", ") })
 }

@@ -17,7 +17,8 @@ struct Record {
     bytes: Vec<u8>,
 }
 
-pub(super) fn patch(
+/// Encodes a value that was decoded from `original` and then edited.
+pub(crate) fn patch(
     message: &MessageDescriptor,
     original: &[u8],
     value: &Value,

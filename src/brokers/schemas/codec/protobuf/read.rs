@@ -25,7 +25,7 @@ struct Reader {
     depth: usize,
 }
 
-pub(super) fn decode(
+pub(crate) fn decode(
     message: &MessageDescriptor,
     bytes: &[u8],
     purpose: Purpose,

@@ -4,11 +4,12 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+use super::super::error::LoadError;
 use super::super::files::read_text;
 use crate::suite::parse::parse_document_with_line;
 
 /// The roots of the modules and workspaces above a file, nearest first.
-pub(super) fn buf_roots(file: &Path) -> Result<Vec<PathBuf>, String> {
+pub(super) fn buf_roots(file: &Path) -> Result<Vec<PathBuf>, LoadError> {
     let mut roots = Vec::new();
     for folder in file.ancestors().skip(1) {
         for name in ["buf.yaml", "buf.work.yaml"] {
@@ -17,8 +18,8 @@ pub(super) fn buf_roots(file: &Path) -> Result<Vec<PathBuf>, String> {
                 continue;
             }
             let settings: Value = read_text(&path)
-                .and_then(|text| parse_document_with_line(&text))
-                .map_err(|problem| format!("{}: {problem}", path.display()))?;
+                .and_then(|text| parse_document_with_line(&text).map_err(LoadError::Syntax))
+                .map_err(|problem| LoadError::InFile(path, Box::new(problem)))?;
             roots.extend(listed_roots(&settings).into_iter().map(|root| folder.join(root)));
         }
     }

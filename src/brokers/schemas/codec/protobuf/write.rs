@@ -14,7 +14,7 @@ use super::scalar;
 
 const NANOSECOND_DIGITS: usize = 9;
 
-pub(super) fn encode(message: &MessageDescriptor, value: &Value) -> Result<Vec<u8>, Mismatch> {
+pub(crate) fn encode(message: &MessageDescriptor, value: &Value) -> Result<Vec<u8>, Mismatch> {
     let name = message.full_name();
     let encode_as = |field_name: &str| {
         let field = Field::named(message, field_name).ok_or_else(|| Mismatch::wrong_type(name))?;

@@ -62,7 +62,7 @@ pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, String> {
         redirected: redirected_servers(unit),
         database_port: unit.programs().find_map(|program| program.database_port),
     };
-    let mut stack = Stack::load(&spec.files, &selection)?;
+    let mut stack = Stack::load(&spec.files, &selection).map_err(|error| error.to_string())?;
     for spec in unit.programs().filter_map(|program| program.compose.as_ref()) {
         let service = stack.services.iter_mut().find(|service| service.name == spec.service);
         if let Some(service) = service.filter(|_| spec.image.is_some()) {
