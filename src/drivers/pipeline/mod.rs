@@ -129,7 +129,7 @@ impl<'a> Pipeline<'a> {
         let settings = ServerSettings::from_environment().map_err(Error::Environment)?;
         secrets::require_variables(plan).map_err(Error::Usage)?;
         programs::check_plan(plan)
-            .and_then(|()| compose::reserve_host_ports(&plan.units))
+            .and_then(|()| compose::reserve_host_ports(&plan.units).map_err(|why| why.to_string()))
             .map_err(|missing| Error::Usage(format!("{missing}; nothing was run")))?;
         let out = output_dir::claim(&self.options.out)
             .and_then(|out| out.check_writable(plan))

@@ -28,7 +28,7 @@ pub fn check_plan(plan: &Plan) -> Result<(), String> {
             checked.push(program);
         }
     }
-    compose::stacks_of(&plan.units).map(drop)
+    compose::stacks_of(&plan.units).map(drop).map_err(|refusal| refusal.to_string())
 }
 
 /// Says which files of each schema are applied, and which are skipped, and what becomes of each

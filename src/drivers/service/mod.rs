@@ -171,7 +171,7 @@ impl ServiceTest {
             stderr::warn_once(&missing);
         }
         // The files of the programs were checked when the service was described.
-        compose::stacks_of(&plan.units).map(drop)
+        compose::stacks_of(&plan.units).map(drop).map_err(|refusal| refusal.to_string())
     }
 
     /// The id and title of each selected scenario, for typical traffic.

@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
-use super::selection::stacks_of;
+use super::selection::{Refusal, stacks_of};
 use crate::containers::compose::host_ports::{self, HostPort, Target};
 use crate::containers::compose::stack::{Replacement, Stack};
 use crate::env::EnvError;
@@ -35,14 +35,14 @@ fn routes() -> MutexGuard<'static, BTreeMap<u16, Vec<Route>>> {
 }
 
 /// Fails before anything starts if another program has one of the ports.
-pub(crate) fn reserve_host_ports(units: &[Unit]) -> Result<(), String> {
+pub(crate) fn reserve_host_ports(units: &[Unit]) -> Result<(), Refusal> {
     for stack in stacks_of(units)? {
         for (port, host_port) in host_ports::of_applications(&stack) {
             if let Err(error) = bind(port)
                 && error.kind() == io::ErrorKind::AddrInUse
                 && !routes().contains_key(&port)
             {
-                return Err(refusal(port, &host_port, &error));
+                return Err(refusal(port, &host_port, error));
             }
         }
         stack.host_ports.iter().try_for_each(|(port, host_port)| reserve(*port, host_port))?;
@@ -79,12 +79,12 @@ fn add_route(port: u16, unit_tag: &str) -> UnboundedReceiver<TcpStream> {
     receiver
 }
 
-fn reserve(port: u16, host_port: &HostPort) -> Result<(), String> {
+fn reserve(port: u16, host_port: &HostPort) -> Result<(), Refusal> {
     let mut all = routes();
     if all.contains_key(&port) {
         return Ok(());
     }
-    let listeners = bind(port).map_err(|error| refusal(port, host_port, &error))?;
+    let listeners = bind(port).map_err(|error| refusal(port, host_port, error))?;
     all.insert(port, Vec::new());
     for listener in listeners {
         // A thread outlives the runtime of one stage.
@@ -97,18 +97,13 @@ fn reserve(port: u16, host_port: &HostPort) -> Result<(), String> {
     Ok(())
 }
 
-fn refusal(port: u16, host_port: &HostPort, error: &io::Error) -> String {
+fn refusal(port: u16, host_port: &HostPort, error: io::Error) -> Refusal {
     let alternative = match host_port.target {
         Some(Target::Replaced(Replacement::Broker(_))) => "pass `{broker}` to the command",
         Some(Target::Replaced(Replacement::Database)) => "pass `{database}` to the command",
         _ => "remove its `ports` in a second Compose file",
     };
-    format!(
-        "cannot listen on localhost:{port} in place of Compose service `{}`: {error}. The \
-         command could reach your own server there: stop that (`docker compose stop`), or, if \
-         the command does not have this address built in, {alternative}",
-        host_port.service
-    )
+    Refusal::HostPort { port, service: host_port.service.clone(), error, alternative }
 }
 
 /// `localhost` can resolve to either address. A host need not have IPv6.
@@ -154,7 +149,7 @@ mod tests {
     fn a_port_of_another_server_is_refused() {
         let server = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
         let address = server.local_addr().expect("an address");
-        let error = reserve(address.port(), &database()).expect_err("a refusal");
+        let error = reserve(address.port(), &database()).expect_err("a refusal").to_string();
         assert!(error.contains("`db`") && error.contains("{database}"), "{error}");
         assert!(!is_reserved(&address));
     }

@@ -1,15 +1,38 @@
 //! Finds the Compose service of a unit, and checks that the unit can run it. This starts nothing.
 
 use super::tunnel;
+use crate::containers::compose::error::ComposeError;
 use crate::containers::compose::stack::{OldService, Replacement, Selection, Stack};
+use crate::names::BrokerKind;
 use crate::plan::Unit;
 use crate::plan::external::cluster_file_of;
 use crate::suite::compose::container_placeholder;
 use crate::suite::program::ProgramSpec;
 
+/// Why a unit cannot run its Compose project.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Refusal {
+    #[error(transparent)]
+    Project(#[from] ComposeError),
+    #[error("the programs of a scenario must have the same `compose`, except for its `service`")]
+    DifferentProjects,
+    #[error("a Compose service cannot use an existing cluster or an upgrade of PostgreSQL")]
+    UnsupportedServers,
+    #[error("`{0}` must name a dependency that ackproof does not replace")]
+    NotADependency(String),
+    #[error("the broker of the Compose file is {found}, not {wanted}")]
+    OtherBroker { found: BrokerKind, wanted: BrokerKind },
+    #[error(
+        "cannot listen on localhost:{port} in place of Compose service `{service}`: {error}. The \
+         command could reach your own server there: stop that (`docker compose stop`), or, if \
+         the command does not have this address built in, {alternative}"
+    )]
+    HostPort { port: u16, service: String, error: std::io::Error, alternative: &'static str },
+}
+
 /// The stacks of these units, or the reason for which `try` and `validate` refuse the project.
 /// Units that are alike, as most are, read their files only once.
-pub(crate) fn stacks_of(units: &[Unit]) -> Result<Vec<Stack>, String> {
+pub(crate) fn stacks_of(units: &[Unit]) -> Result<Vec<Stack>, Refusal> {
     let mut checked: Vec<&Unit> = Vec::new();
     let mut stacks = Vec::new();
     for unit in units {
@@ -30,20 +53,16 @@ fn has_same_stack(unit: &Unit, other: &Unit) -> bool {
 }
 
 /// `None` if the unit has no Compose service. The error names what is unsupported.
-pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, String> {
+pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, Refusal> {
     let mut specs = unit.programs().filter_map(|program| program.compose.as_ref());
     let Some(spec) = specs.next() else { return Ok(None) };
     if specs.any(|other| {
         other.files != spec.files || other.service.is_empty() != spec.service.is_empty()
     }) {
-        return Err(String::from(
-            "the programs of a scenario must have the same `compose`, except for its `service`",
-        ));
+        return Err(Refusal::DifferentProjects);
     }
     if cluster_file_of(&unit.server).is_some() || unit.database.then.is_some() {
-        return Err(String::from(
-            "a Compose service cannot use an existing cluster or an upgrade of PostgreSQL",
-        ));
+        return Err(Refusal::UnsupportedServers);
     }
     let endpoints = unit.programs().flat_map(|program| &program.http);
     let probed: Vec<&str> = unit.programs().flat_map(ProgramSpec::probed_services).collect();
@@ -62,7 +81,7 @@ pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, String> {
         redirected: redirected_servers(unit),
         database_port: unit.programs().find_map(|program| program.database_port),
     };
-    let mut stack = Stack::load(&spec.files, &selection).map_err(|error| error.to_string())?;
+    let mut stack = Stack::load(&spec.files, &selection)?;
     for spec in unit.programs().filter_map(|program| program.compose.as_ref()) {
         let service = stack.services.iter_mut().find(|service| service.name == spec.service);
         if let Some(service) = service.filter(|_| spec.image.is_some()) {
@@ -72,20 +91,17 @@ pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, String> {
     }
     let is_dependency = |name: &str| stack.dependencies().any(|service| service.name == name);
     if let Some(name) = probed.iter().find(|name| !is_dependency(name)) {
-        let placeholder = container_placeholder(name);
-        return Err(format!(
-            "`{placeholder}` must name a dependency that ackproof does not replace"
-        ));
+        return Err(Refusal::NotADependency(container_placeholder(name)));
     }
     let brokers = stack.project.brokers();
     if let Some(other) = brokers.first().filter(|_| !brokers.contains(&unit.broker)) {
-        return Err(format!("the broker of the Compose file is {other}, not {}", unit.broker));
+        return Err(Refusal::OtherBroker { found: *other, wanted: unit.broker });
     }
     Ok(Some(stack))
 }
 
 /// The old version of the Compose service whose deployment the unit rehearses.
-pub(super) fn old_service_of(unit: &Unit) -> Result<Option<OldService>, String> {
+pub(super) fn old_service_of(unit: &Unit) -> Result<Option<OldService>, Refusal> {
     let mut old_unit = unit.clone();
     old_unit.workers.retain(|_, worker| {
         let deployment = worker.program.take().and_then(|program| program.deployment);
