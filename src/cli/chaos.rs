@@ -16,7 +16,7 @@ pub(super) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
     if arguments.is_vary() {
         return vary(arguments, &manifests).await;
     }
-    let mut test = arguments.to_test(&manifests).map_err(Error::Usage)?;
+    let mut test = arguments.to_test(&manifests)?;
     if let Some(service) = test.suite.service().filter(|service| !service.secrets.is_empty()) {
         output::message(&format!("to run the suite yourself, set {}", service.secrets.join(", ")));
     }
@@ -41,7 +41,7 @@ pub(super) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
 }
 
 async fn vary(arguments: &ChaosArguments, manifests: &WorkerManifests) -> Result<u8, Error> {
-    let request = arguments.to_vary_request(manifests).map_err(Error::Usage)?;
+    let request = arguments.to_vary_request(manifests)?;
     let search = Search::new(&request, manifests)?;
     if arguments.print {
         return Ok(output::print_result(&search.preview()?, exit::OK));

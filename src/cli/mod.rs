@@ -22,6 +22,7 @@ pub mod keyword_schemas;
 pub mod list;
 mod man;
 pub mod merge;
+mod option_error;
 pub mod output;
 pub mod plan;
 pub mod protocol_check;

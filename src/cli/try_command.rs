@@ -29,19 +29,23 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::{ArgMatches, Args, FromArgMatches};
 
+pub(super) use self::http_options::HttpOptionError;
 pub(super) use self::loop_arguments::LoopArguments;
 pub(super) use self::service_options::ServiceOptions;
 use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
+use super::option_error::OptionError;
 use super::{exit, output};
 use crate::containers::image::ImageChoice;
 use crate::drivers::Error;
 use crate::drivers::generated::Workspace;
 use crate::drivers::pipeline::options::{OnFailure, ProgressOutput, RunOptions};
 use crate::drivers::pipeline::server_keeper::ServerKeeper;
-use crate::drivers::planning::worker_dirs;
+use crate::drivers::planning::{pin, worker_dirs};
 use crate::drivers::service::ServiceTest;
 use crate::drivers::service::selection::Selection;
 use crate::names::BrokerKind;
+
+pub(super) const BROKER_QUESTION: &str = "Which broker does the consumer use (kafka or pulsar)?";
 
 static MAY_PROMPT: AtomicBool = AtomicBool::new(true);
 
@@ -86,15 +90,10 @@ pub struct TryArguments {
 }
 
 impl TryArguments {
-    pub(super) fn broker_kind(&self) -> Result<BrokerKind, String> {
-        let question = "Which broker does the consumer use (kafka or pulsar)?";
-        let broker = self.broker.clone().or_else(|| prompt(question));
-        let broker = broker.ok_or_else(|| format!("--broker is missing: {question}"))?;
-        match broker.to_lowercase().as_str() {
-            "kafka" => Ok(BrokerKind::Kafka),
-            "pulsar" => Ok(BrokerKind::Pulsar),
-            _ => Err(format!("invalid broker `{broker}`: expected kafka or pulsar")),
-        }
+    pub(super) fn broker_kind(&self) -> Result<BrokerKind, OptionError> {
+        let broker = self.broker.clone().or_else(|| prompt(BROKER_QUESTION));
+        let broker = broker.ok_or(OptionError::MissingBroker)?;
+        pin::broker_named(&broker.to_lowercase()).ok_or(OptionError::UnknownBroker(broker))
     }
 
     pub(super) fn workspace(&self, service_options: &ServiceOptions) -> Workspace {
@@ -119,7 +118,7 @@ impl TryArguments {
         }
     }
 
-    fn to_test(&self, service_options: &ServiceOptions) -> Result<ServiceTest, String> {
+    fn to_test(&self, service_options: &ServiceOptions) -> Result<ServiceTest, OptionError> {
         let broker = service_options.broker_kind(self)?;
         let mut message = self.message.clone();
         if message.is_none() && !service_options.has_samples() {
@@ -159,7 +158,7 @@ pub(super) async fn run_with(
 ) -> Result<u8, Error> {
     // An invalid `--workers` is reported before any file is written.
     worker_dirs::manifests(&arguments.workers, "--workers")?;
-    let mut test = arguments.to_test(service_options).map_err(Error::Usage)?;
+    let mut test = arguments.to_test(service_options)?;
     test.selection.is_last_failed = looping.last_failed;
     test.selection.shard = looping.shard;
     test.service.old_version = against::old_version(looping, &test)?;
@@ -177,15 +176,15 @@ pub(super) async fn run_with(
 }
 
 /// Finds what `try` would refuse with these options, but writes and starts nothing.
-pub(super) fn check(matches: &ArgMatches) -> Result<(), String> {
+pub(super) fn check(matches: &ArgMatches) -> Result<(), Box<dyn std::error::Error>> {
     disable_prompts();
-    let arguments = TryArguments::from_arg_matches(matches).map_err(|error| error.to_string())?;
-    let options = ServiceOptions::from_arg_matches(matches).map_err(|error| error.to_string())?;
+    let arguments = TryArguments::from_arg_matches(matches)?;
+    let options = ServiceOptions::from_arg_matches(matches)?;
     // Such a file can still have the options of `chaos` for a reference worker.
     if !options.describes_service(&arguments) {
         return Ok(());
     }
-    arguments.to_test(&options)?.check()
+    Ok(arguments.to_test(&options)?.check()?)
 }
 
 fn format_scenarios(scenarios: &[(String, String)]) -> String {

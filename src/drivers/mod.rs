@@ -41,6 +41,10 @@ impl From<Vec<Problem>> for Error {
 }
 
 impl Error {
+    pub(crate) fn usage(reason: impl ToString) -> Self {
+        Self::Usage(reason.to_string())
+    }
+
     /// Explains the error on standard error.
     pub(crate) fn print(&self) {
         match self {

@@ -3,7 +3,7 @@
 mod client_properties;
 pub(crate) mod cluster_file;
 mod cluster_spelling;
-mod error;
+pub(crate) mod error;
 pub(crate) mod fence;
 pub(crate) mod gateway;
 mod jks;

@@ -5,7 +5,6 @@ mod vary;
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
-use std::path::PathBuf;
 use std::sync::LazyLock;
 use std::time::Duration;
 
@@ -14,18 +13,18 @@ use clap::{Arg, Args, value_parser};
 
 use self::vary::VaryOptions;
 use crate::cli::arguments::one_or_more;
+use crate::cli::option_error::OptionError;
 use crate::cli::try_command::{ServiceOptions, TryArguments};
 use crate::drivers::chaos::ChaosTest;
 use crate::drivers::chaos::reference::ReferenceWorkers;
 use crate::drivers::chaos::suite::{ChaosSuite, Subject};
 use crate::drivers::generated::traffic::Property;
-use crate::drivers::planning::worker_dirs::all_clients_have;
+use crate::drivers::planning::worker_dirs::{WorkerManifests, all_clients_have};
 use crate::drivers::service::description::Service;
 use crate::names::{BrokerKind, serialized_name};
 use crate::spec::chaos::{MAX_STEPS, StepKind};
 use crate::spec::duration::DurationSpec;
 use crate::suite::handler::MAX_WORKLOAD_EVENTS;
-use crate::suite::manifest::WorkerManifest;
 use crate::suite::model::SubscriptionType;
 use crate::workers::protocol::STREAMED_WORKLOAD;
 
@@ -128,13 +127,10 @@ struct WorkerOptions {
 }
 
 impl ChaosArguments {
-    pub(super) fn to_test(
-        &self,
-        manifests: &[(WorkerManifest, PathBuf)],
-    ) -> Result<ChaosTest, String> {
+    pub(super) fn to_test(&self, manifests: &WorkerManifests) -> Result<ChaosTest, OptionError> {
         let Self { shared, service: service_options, .. } = self;
         if let Some(option) = service_options.first_only_for_try() {
-            return Err(format!("`chaos` does not support {option}: remove it, or use `try`"));
+            return Err(OptionError::OnlyForTry(option));
         }
         let broker = service_options.broker_kind(shared)?;
         let describe = || service_options.to_service(shared, broker, shared.message.clone());
@@ -168,7 +164,7 @@ impl ChaosArguments {
             deadline_s: service_options.timeout,
         };
         if suite.outage_s.is_some() && !suite.fault_kinds().contains(&StepKind::Outage) {
-            return Err(String::from("--outage has no effect: add `outage` to --faults"));
+            return Err(OptionError::UnusedOutage);
         }
         Ok(ChaosTest {
             suite,
@@ -182,7 +178,7 @@ impl ChaosArguments {
     fn reference_workers(
         &self,
         broker: BrokerKind,
-        manifests: &[(WorkerManifest, PathBuf)],
+        manifests: &WorkerManifests,
     ) -> ReferenceWorkers {
         let worker = &self.worker;
         ReferenceWorkers {
@@ -207,41 +203,30 @@ impl ChaosArguments {
         events: u32,
         service: Option<&Service>,
         reference: &ReferenceWorkers,
-    ) -> Result<(), String> {
+    ) -> Result<(), OptionError> {
         let lacks_poison = service.is_some_and(|service| service.consumer.poison.is_none());
         let lacks_default_producer = service.is_some_and(|service| !service.has_default_producer);
-        let conflicts = [
-            (!self.traffic.is_empty() && service.is_none(), "--traffic needs a service"),
-            (
-                self.traffic.contains(&Property::Batches) && lacks_default_producer,
-                "--traffic batches needs `--workers rust`",
-            ),
-            (
-                fixed_samples(service).is_some_and(|samples| events > samples),
-                "--events exceeds the number of --samples: pass --event-id to repeat them",
-            ),
-            (
-                self.poison_events.is_some() && lacks_poison,
-                "--poison-events needs --poison for a service",
-            ),
-            (
-                self.poison_events.is_some_and(|poison| poison > events / 2),
-                "--poison-events exceeds half of the events: lower it, or raise --events",
-            ),
-            (
-                self.poison_events.is_some() && self.worker.has_option("stock"),
-                "--poison-events cannot be used with a `stock`: every request must be answered",
-            ),
-            (reference.batch.is_some() && !reference.can_batch, "--batch needs `--workers rust`"),
-            (
-                self.worker.subscription.is_some() && reference.broker != BrokerKind::Pulsar,
-                "--subscription needs `--broker pulsar`",
-            ),
-        ];
-        match conflicts.into_iter().find(|(applies, _)| *applies) {
-            Some((_, message)) => Err(message.to_owned()),
-            None => Ok(()),
-        }
+        let has_poison = self.poison_events.is_some();
+        let conflict = if !self.traffic.is_empty() && service.is_none() {
+            OptionError::Needs("--traffic", "a service")
+        } else if self.traffic.contains(&Property::Batches) && lacks_default_producer {
+            OptionError::Needs("--traffic batches", "`--workers rust`")
+        } else if fixed_samples(service).is_some_and(|samples| events > samples) {
+            OptionError::TooFewSamples
+        } else if has_poison && lacks_poison {
+            OptionError::Needs("--poison-events", "--poison for a service")
+        } else if self.poison_events.is_some_and(|poison| poison > events / 2) {
+            OptionError::TooManyPoisonEvents
+        } else if has_poison && self.worker.has_option("stock") {
+            OptionError::PoisonWithStock
+        } else if reference.batch.is_some() && !reference.can_batch {
+            OptionError::Needs("--batch", "`--workers rust`")
+        } else if self.worker.subscription.is_some() && reference.broker != BrokerKind::Pulsar {
+            OptionError::Needs("--subscription", "`--broker pulsar`")
+        } else {
+            return Ok(());
+        };
+        Err(conflict)
     }
 }
 
@@ -256,7 +241,7 @@ impl WorkerOptions {
     }
 
     /// Otherwise the worker would refuse to start, after the servers have booted.
-    fn check_required_option(&self) -> Result<(), String> {
+    fn check_required_option(&self) -> Result<(), OptionError> {
         let pattern = self.pattern.as_deref().unwrap_or_default();
         let (name, example) = match pattern {
             "limited-issue" | "read-then-issue" | "issue-without-inbox" => ("stock", 3),
@@ -272,7 +257,7 @@ impl WorkerOptions {
         if self.has_option(name) {
             return Ok(());
         }
-        Err(format!("--pattern {pattern} needs `{name}`: add `--option {name}={example}`"))
+        Err(OptionError::MissingWorkerOption { pattern: pattern.to_owned(), name, example })
     }
 }
 

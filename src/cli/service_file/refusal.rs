@@ -22,7 +22,7 @@ pub(in crate::cli) fn refusal(parser: &Command, path: &Path) -> Option<Problem> 
     let selection = Selection::new(parser, SUBCOMMAND, &settings::read(parser, &source).ok()?);
     let definition = parser.find_subcommand(SUBCOMMAND)?.clone().no_binary_name(true);
     let matches = definition.try_get_matches_from(selection.arguments(&[])).ok()?;
-    let outcome = try_command::check(&matches);
+    let outcome = try_command::check(&matches).map_err(|error| error.to_string());
     // Paths are relative to where `try` starts: here with `--file`, or else beside the file.
     let message = outcome.or_else(|error| check_beside(path).unwrap_or(Err(error))).err()?;
     let mut settings = selection.settings.iter();

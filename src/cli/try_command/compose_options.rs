@@ -2,6 +2,7 @@
 
 use clap::Args;
 
+use crate::cli::option_error::OptionError;
 use crate::containers::compose::kind::ServiceKind;
 use crate::containers::compose::stack;
 use crate::names::BrokerKind;
@@ -21,18 +22,17 @@ pub(crate) struct ComposeOptions {
 
 impl ComposeOptions {
     /// The services under test. The first gets the workload: the one with this host name, if any.
-    pub(super) fn services(&self, entry_host: Option<&str>) -> Result<Vec<String>, String> {
+    pub(super) fn services(&self, entry_host: Option<&str>) -> Result<Vec<String>, OptionError> {
         let mut names = self.service.clone();
         if names.len() < 2 {
             return Ok(names);
         }
-        let project = stack::load_project(&self.compose).map_err(|error| error.to_string())?;
+        let project = stack::load_project(&self.compose)?;
         for (index, name) in self.service.iter().enumerate() {
             if self.service[..index].contains(name) {
-                return Err(format!("--service has `{name}` twice: list each service once"));
+                return Err(OptionError::DuplicateService(name.clone()));
             }
-            let hosts =
-                project.host_names(project.service(name).map_err(|error| error.to_string())?);
+            let hosts = project.host_names(project.service(name)?);
             if entry_host.is_some_and(|host| hosts.contains(host)) {
                 names[..=index].rotate_right(1);
             }
@@ -58,12 +58,11 @@ impl ComposeOptions {
     }
 
     /// The kind of the project's brokers, if it has exactly one kind.
-    pub(super) fn broker(&self) -> Result<Option<BrokerKind>, String> {
+    pub(super) fn broker(&self) -> Result<Option<BrokerKind>, OptionError> {
         if self.compose.is_empty() {
             return Ok(None);
         }
-        let kinds =
-            stack::load_project(&self.compose).map_err(|error| error.to_string())?.brokers();
+        let kinds = stack::load_project(&self.compose)?.brokers();
         Ok(kinds.first().copied().filter(|_| kinds.len() == 1))
     }
 }

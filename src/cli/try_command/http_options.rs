@@ -14,6 +14,25 @@ use crate::suite::program::ProgramSpec;
 /// The generated suite repeats a body for many scenarios, and its size is limited.
 const MAX_BODY_KIB: u64 = 16;
 
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum HttpOptionError {
+    #[error("invalid {option}: start it with the endpoint's name and `=`")]
+    MissingName { option: &'static str },
+    #[error("unknown endpoint `{name}` in {option}: add `--http {name}`")]
+    UnknownEndpoint { option: &'static str, name: String },
+    #[error("unknown endpoint in `{{http:{name}}}`: add `--http {name}`")]
+    UnknownPlaceholder { name: String },
+    #[error("--http-forward names `{0}` twice: keep one")]
+    DuplicateForward(String),
+    #[error(
+        "invalid --http-response: expected NAME=METHOD PATH STATUS [BODY], as in \
+         `pay=POST /charges 201 {{}}`"
+    )]
+    InvalidResponse,
+    #[error("cannot read the body `{}` of --http-response: {problem}", .path.escape_debug())]
+    UnreadableBody { path: String, problem: String },
+}
+
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct HttpOptions {
     /// Start a recording HTTP endpoint at `{http:NAME}`, and compare its effects (repeatable).
@@ -40,7 +59,7 @@ pub(crate) struct HttpOptions {
 
 impl HttpOptions {
     /// `ProgramSpec::validation_error` checks the values.
-    pub(super) fn endpoints(&self) -> Result<Vec<EndpointSpec>, String> {
+    pub(super) fn endpoints(&self) -> Result<Vec<EndpointSpec>, HttpOptionError> {
         let named = |name: &String| EndpointSpec { name: name.clone(), ..EndpointSpec::default() };
         let mut endpoints: Vec<EndpointSpec> = self.http.iter().map(named).collect();
         for setting in &self.http_response {
@@ -50,7 +69,7 @@ impl HttpOptions {
         for setting in &self.http_forward {
             let (endpoint, url) = find_endpoint(&mut endpoints, "--http-forward", setting)?;
             if endpoint.forward.replace(url).is_some() {
-                return Err(format!("--http-forward names `{}` twice: keep one", endpoint.name));
+                return Err(HttpOptionError::DuplicateForward(endpoint.name.clone()));
             }
         }
         for setting in &self.http_key {
@@ -73,9 +92,9 @@ impl HttpOptions {
 pub(super) fn check_placeholders(
     program: &ProgramSpec,
     endpoints: &[EndpointSpec],
-) -> Result<(), String> {
+) -> Result<(), HttpOptionError> {
     match program.first_unknown_endpoint(endpoints) {
-        Some(name) => Err(format!("unknown endpoint in `{{http:{name}}}`: add `--http {name}`")),
+        Some(name) => Err(HttpOptionError::UnknownPlaceholder { name: name.to_owned() }),
         None => Ok(()),
     }
 }
@@ -83,38 +102,34 @@ pub(super) fn check_placeholders(
 /// Splits `NAME=VALUE`. An error does not repeat the value, which can hold a credential.
 fn find_endpoint<'a>(
     endpoints: &'a mut [EndpointSpec],
-    option: &str,
+    option: &'static str,
     setting: &str,
-) -> Result<(&'a mut EndpointSpec, String), String> {
+) -> Result<(&'a mut EndpointSpec, String), HttpOptionError> {
     let is_name_char = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
     let parts = setting.split_once('=').filter(|(name, _)| name.chars().all(is_name_char));
-    let (name, value) = parts
-        .ok_or_else(|| format!("invalid {option}: start it with the endpoint's name and `=`"))?;
+    let (name, value) = parts.ok_or(HttpOptionError::MissingName { option })?;
     match endpoints.iter_mut().find(|endpoint| endpoint.name == name) {
         Some(endpoint) => Ok((endpoint, value.trim().to_owned())),
-        None => Err(format!("unknown endpoint `{name}` in {option}: add `--http {name}`")),
+        None => Err(HttpOptionError::UnknownEndpoint { option, name: name.to_owned() }),
     }
 }
 
-fn parse_response(text: &str) -> Result<RouteResponse, String> {
+fn parse_response(text: &str) -> Result<RouteResponse, HttpOptionError> {
     let mut words = text.splitn(4, ' ');
     let method = words.next().unwrap_or_default();
     let path = words.next().unwrap_or_default();
-    let status = words.next().and_then(|word| word.parse().ok()).ok_or(
-        "invalid --http-response: expected NAME=METHOD PATH STATUS [BODY], as in \
-         `pay=POST /charges 201 {}`",
-    )?;
+    let status = words.next().and_then(|word| word.parse().ok());
+    let status = status.ok_or(HttpOptionError::InvalidResponse)?;
     let body = words.next().map(resolve_body).transpose()?;
     Ok(RouteResponse { route: format!("{method} {path}"), status, body })
 }
 
-fn resolve_body(text: &str) -> Result<String, String> {
+fn resolve_body(text: &str) -> Result<String, HttpOptionError> {
     match text.trim_start().strip_prefix('@') {
         None => Ok(text.to_owned()),
         Some(literal) if literal.starts_with('@') => Ok(literal.to_owned()),
-        Some(path) => read_body(Path::new(path)).map_err(|problem| {
-            format!("cannot read the body `{}` of --http-response: {problem}", path.escape_debug())
-        }),
+        Some(path) => read_body(Path::new(path))
+            .map_err(|problem| HttpOptionError::UnreadableBody { path: path.to_owned(), problem }),
     }
 }
 
@@ -139,7 +154,7 @@ mod tests {
 
     use super::*;
 
-    fn with_responses(responses: &[&str]) -> Result<Vec<EndpointSpec>, String> {
+    fn with_responses(responses: &[&str]) -> Result<Vec<EndpointSpec>, HttpOptionError> {
         let options = HttpOptions {
             http: vec![String::from("mail"), String::from("pay")],
             http_response: responses.iter().copied().map(String::from).collect(),
@@ -164,7 +179,7 @@ mod tests {
         std::fs::write(&file, "{}\n").expect("written");
         assert_eq!(resolve_body(&body).as_deref(), Ok("{}\n"));
         std::fs::write(&file, "a".repeat(17 << 10)).expect("written");
-        assert!(resolve_body(&body).expect_err("too large").contains("16 KiB"));
+        assert!(resolve_body(&body).expect_err("too large").to_string().contains("16 KiB"));
         assert_eq!(resolve_body("@@a").as_deref(), Ok("@a"));
     }
 
@@ -176,7 +191,7 @@ mod tests {
             ("sms=POST /send 200", "add `--http sms`"),
             ("pay=POST /charges {}", "expected NAME=METHOD PATH STATUS"),
         ] {
-            let error = with_responses(&[response]).expect_err("a mistake");
+            let error = with_responses(&[response]).expect_err("a mistake").to_string();
             assert!(error.contains(expected), "{error}");
         }
     }

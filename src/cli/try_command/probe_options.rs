@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use clap::Args;
 
 use super::service_options::split_command;
+use crate::cli::option_error::OptionError;
 use crate::evidence::secrets::externalize;
 use crate::suite::program::ProgramSpec;
 
@@ -24,16 +25,14 @@ impl ProbeOptions {
         &self,
         program: &mut ProgramSpec,
         secrets: &mut BTreeSet<String>,
-    ) -> Result<(), String> {
+    ) -> Result<(), OptionError> {
         for probe in &self.probe {
             // A command without a name may have a `=` and a secret, so neither part is quoted.
             let pair = probe.split_once('=').filter(|(name, _)| !name.contains(' '));
-            let Some((name, command)) = pair else {
-                return Err(String::from("invalid --probe: expected NAME=COMMAND"));
-            };
+            let (name, command) = pair.ok_or(OptionError::UnnamedProbe)?;
             let command = split_command("--probe", Some(command))?;
             if program.probes.insert(name.to_owned(), command).is_some() {
-                return Err(format!("two probes are named `{name}`: give each its own name"));
+                return Err(OptionError::DuplicateProbe(name.to_owned()));
             }
         }
         program.reset = split_command("--reset", self.reset.as_deref())?;
@@ -48,7 +47,7 @@ impl ProbeOptions {
 mod tests {
     use super::*;
 
-    fn attach(probes: &[&str]) -> Result<ProgramSpec, String> {
+    fn attach(probes: &[&str]) -> Result<ProgramSpec, OptionError> {
         let probe = probes.iter().copied().map(String::from).collect();
         let options = ProbeOptions { probe, reset: Some(String::from("rm -f totals.db")) };
         let mut program = ProgramSpec::default();
@@ -71,7 +70,7 @@ mod tests {
             (&["totals="][..], "the command is empty"),
             (&["totals=a", "totals=b"][..], "two probes are named `totals`"),
         ] {
-            let error = attach(probes).expect_err("invalid");
+            let error = attach(probes).expect_err("invalid").to_string();
             assert!(error.contains(expected), "{error}");
         }
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
 
+use crate::cli::option_error::OptionError;
 use crate::evidence::secrets::externalize;
 use crate::suite::program::{ComposeSpec, ProgramSpec};
 use crate::suite::request::{RequestError, RequestLine, check_header};
@@ -31,13 +32,13 @@ pub(crate) struct RequestOptions {
     start_request: Vec<String>,
 }
 
-fn invalid(option: &'static str) -> impl Fn(RequestError) -> String {
-    move |error| format!("invalid {option}: {error}")
+fn invalid(option: &'static str) -> impl Fn(RequestError) -> OptionError {
+    move |problem| OptionError::InvalidRequest { option, problem }
 }
 
 impl RequestOptions {
     /// The host that takes the events, if they are requests.
-    pub(super) fn host(&self) -> Result<Option<&str>, String> {
+    pub(super) fn host(&self) -> Result<Option<&str>, OptionError> {
         let line = self.request.as_deref().map(RequestLine::parse).transpose();
         Ok(line.map_err(invalid("--request"))?.map(|line| line.host))
     }
@@ -49,21 +50,20 @@ impl RequestOptions {
         compose_services: &[String],
         message_headers: &[String],
         secrets: &mut BTreeSet<String>,
-    ) -> Result<(), String> {
+    ) -> Result<(), OptionError> {
         self.check(program, compose_services)?;
         program.request.clone_from(&self.request);
         program.retry_requests = self.retry_requests;
         program.setup_requests.clone_from(&self.setup_request);
         program.start_requests.clone_from(&self.start_request);
         if program.request_lines().next().is_none() && !self.request_header.is_empty() {
-            return Err(String::from(
-                "--request-header needs --request, --setup-request or --start-request",
-            ));
+            let requests = "--request, --setup-request or --start-request";
+            return Err(OptionError::Needs("--request-header", requests));
         }
         let message_headers = message_headers.iter().filter(|_| self.request.is_some());
         for header in message_headers.chain(&self.request_header) {
             let pair = header.split_once(['=', ':']);
-            let (name, value) = pair.ok_or("invalid request header: expected NAME=TEXT")?;
+            let (name, value) = pair.ok_or(OptionError::UnnamedHeader)?;
             check_header(name, value.trim()).map_err(invalid("request header"))?;
             program.request_headers.insert(name.to_owned(), value.trim().to_owned());
         }
@@ -74,7 +74,7 @@ impl RequestOptions {
         Ok(())
     }
 
-    fn check(&self, entry: &ProgramSpec, compose_services: &[String]) -> Result<(), String> {
+    fn check(&self, entry: &ProgramSpec, compose_services: &[String]) -> Result<(), OptionError> {
         let others = Vec::from_iter(compose_services.iter().map(|name| ProgramSpec {
             compose: Some(ComposeSpec { service: name.clone(), ..ComposeSpec::default() }),
             env: entry.env.clone(),

@@ -16,6 +16,7 @@ use super::request_options::RequestOptions;
 use crate::checks::state::StateSpec;
 use crate::checks::state::expectations::{QueryError, statement_of};
 use crate::checks::state::risks::Risk;
+use crate::cli::option_error::OptionError;
 use crate::cli::output;
 use crate::drivers::generated::scenario::CONSUMER;
 use crate::drivers::messages::export::Format;
@@ -194,7 +195,7 @@ impl ServiceOptions {
     }
 
     /// Without `--broker`, a cluster file or a Compose file decides.
-    pub(crate) fn broker_kind(&self, arguments: &TryArguments) -> Result<BrokerKind, String> {
+    pub(crate) fn broker_kind(&self, arguments: &TryArguments) -> Result<BrokerKind, OptionError> {
         if let (None, Some(path)) = (&arguments.broker, &self.cluster) {
             return Ok(ExistingCluster::read(path)?.broker);
         }
@@ -249,7 +250,7 @@ impl ServiceOptions {
         arguments: &TryArguments,
         broker: BrokerKind,
         message: Option<String>,
-    ) -> Result<Service, String> {
+    ) -> Result<Service, OptionError> {
         let mut env = parse_pairs("--env", &arguments.env)?;
         let mut commands = self.commands(arguments)?;
         let mut secrets = BTreeSet::new();
@@ -276,7 +277,7 @@ impl ServiceOptions {
         self.probes.attach_to(&mut program, &mut secrets)?;
         self.requests.attach_to(&mut program, &services, &self.header, &mut secrets)?;
         let consumer = self.with_consumer_settings(program);
-        inputs::check(&consumer, &samples.with_setup())?;
+        inputs::check(&consumer, &samples.with_setup()).map_err(OptionError::Program)?;
         let state = self.state_check(arguments);
         for program in [&consumer].into_iter().chain(&redriver).chain(&relay).chain(&producer) {
             http_options::check_placeholders(program, &consumer.http)?;
@@ -318,7 +319,7 @@ impl ServiceOptions {
         &self,
         arguments: &TryArguments,
         directory: &Path,
-    ) -> Result<Checkout, String> {
+    ) -> Result<Checkout, OptionError> {
         self.require_service(&arguments.command)?;
         let mut env = parse_pairs("--env", &arguments.env)?;
         let mut commands = self.commands(arguments)?;
@@ -336,7 +337,7 @@ impl ServiceOptions {
     }
 
     /// Those of the service, its migration, redriver, relay and producer.
-    fn commands(&self, arguments: &TryArguments) -> Result<[Vec<String>; 5], String> {
+    fn commands(&self, arguments: &TryArguments) -> Result<[Vec<String>; 5], OptionError> {
         Ok([
             arguments.command.clone(),
             split_command("--migrate", self.migrate.as_deref())?,
@@ -346,19 +347,16 @@ impl ServiceOptions {
         ])
     }
 
-    fn require_service(&self, command: &[String]) -> Result<(), String> {
+    fn require_service(&self, command: &[String]) -> Result<(), OptionError> {
         if self.compose.service.len() > 1 && (!command.is_empty() || self.relay.is_some()) {
-            return Err(String::from(
-                "several services take their commands from the Compose file: remove `-- COMMAND` \
-                 and --relay",
-            ));
+            return Err(OptionError::CommandForSeveralServices);
         }
         if !command.is_empty() || self.image.is_some() || !self.compose.service.is_empty() {
             return Ok(());
         }
         let option =
             if self.compose.compose.is_empty() { "--image IMAGE" } else { "--service NAME" };
-        Err(format!("no service given: add `-- COMMAND` or `{option}`"))
+        Err(OptionError::MissingService { option })
     }
 
     /// Without `--timeout`, the deadline grows with the longest wait of a scenario.
@@ -373,7 +371,7 @@ impl ServiceOptions {
         arguments: &TryArguments,
         broker: BrokerKind,
         message: Option<&String>,
-    ) -> Result<Messages, String> {
+    ) -> Result<Messages, OptionError> {
         let has_capability = |capability: &str| producer_has(arguments, broker, capability);
         let are_requests = self.requests.request.is_some();
         let options = MessageOptions {
@@ -400,7 +398,7 @@ impl ServiceOptions {
             has_redriver: self.redrive.is_some(),
             has_capability: &has_capability,
         };
-        let messages = options.build().map_err(|error| error.to_string())?;
+        let messages = options.build()?;
         messages.notes.iter().for_each(|note| output::message(note));
         Ok(messages)
     }
@@ -474,24 +472,31 @@ fn is_rust_worker(arguments: &TryArguments) -> bool {
 }
 
 /// The schema must define every table and column that `--effects` names.
-fn check_program(program: &ProgramSpec, effects: &[String]) -> Result<(), String> {
+fn check_program(program: &ProgramSpec, effects: &[String]) -> Result<(), OptionError> {
     if let Some(problem) = program.validation_error(true) {
-        return Err(problem);
+        return Err(OptionError::Program(problem));
     }
     let names = effects.iter().flat_map(|name| name.split('.')).filter(|name| *name != "public");
-    programs::check(program, &names.map(|name| (name.to_owned(), String::new())).collect())
+    let required = names.map(|name| (name.to_owned(), String::new())).collect();
+    programs::check(program, &required).map_err(OptionError::Program)
 }
 
-fn parse_pairs(option: &str, pairs: &[String]) -> Result<BTreeMap<String, String>, String> {
+fn parse_pairs(
+    option: &'static str,
+    pairs: &[String],
+) -> Result<BTreeMap<String, String>, OptionError> {
     let parse = |text: &String| match text.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
-        _ => Err(format!("invalid {option} `{text}`: expected NAME=VALUE")),
+        _ => Err(OptionError::InvalidPair { option, text: text.clone() }),
     };
     pairs.iter().map(parse).collect()
 }
 
-pub(super) fn split_command(option: &str, command: Option<&str>) -> Result<Vec<String>, String> {
+pub(super) fn split_command(
+    option: &'static str,
+    command: Option<&str>,
+) -> Result<Vec<String>, OptionError> {
     let Some(command) = command else { return Ok(Vec::new()) };
     let words = shlex::split(command).filter(|words| !words.is_empty());
-    words.ok_or_else(|| format!("invalid {option}: the command is empty or has an unclosed quote"))
+    words.ok_or(OptionError::InvalidCommand { option })
 }

@@ -13,7 +13,8 @@ pub(super) fn parse(dir: &Path, line: &str) -> Result<ServiceTest, String> {
     let line = format!("try --dir DIR/try {line}").replace("DIR", &dir.to_string_lossy());
     let matches = parser.try_get_matches_from(shlex::split(&line).expect("words")).expect("valid");
     let options = ServiceOptions::from_arg_matches(&matches).expect("valid");
-    TryArguments::from_arg_matches(&matches).expect("valid").to_test(&options)
+    let arguments = TryArguments::from_arg_matches(&matches).expect("valid");
+    arguments.to_test(&options).map_err(|error| error.to_string())
 }
 
 fn draft_plan(dir: &Path, line: &str) -> Result<Plan, String> {

@@ -116,7 +116,7 @@ impl ChaosTest {
     /// Also returns the command that runs the saved suite.
     fn save_and_plan(&self) -> Result<(RunnablePlan, Vec<String>), Error> {
         let Workspace { dir, workers, .. } = &self.workspace;
-        let files = generated::write(dir, "chaos", &self.suite.seeded()).map_err(Error::Usage)?;
+        let files = generated::write(dir, "chaos", &self.suite.seeded()).map_err(Error::usage)?;
         if let Some(service) = self.suite.service() {
             service.save_samples().map_err(Error::Usage)?;
         }

@@ -17,12 +17,22 @@ use crate::names::event_id::ordinal_of;
 use crate::names::{Cause, Outcome};
 use crate::plan::Request;
 use crate::suite::problem::fail_on_errors;
-use crate::suite::validate;
+use crate::suite::{Problem, validate};
 use crate::verdict::CellReport;
 use crate::verdict::command::shell_line;
 
 /// Replays get the shrinking budget again, and at least this long.
 const REPLAY_LIMIT: Duration = Duration::from_secs(300);
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ShrinkError {
+    #[error(transparent)]
+    Write(#[from] generated::WriteError),
+    #[error("{}", render_problems(.0))]
+    Invalid(Vec<Problem>),
+    #[error("the run in {} has no result", .0.display())]
+    NoResult(PathBuf),
+}
 
 pub(crate) struct FailedSeed<'a> {
     pub(super) test: &'a ChaosTest,
@@ -38,7 +48,7 @@ fn describe(Case { events, steps }: &Case) -> String {
 
 impl FailedSeed<'_> {
     /// Returns the summary for the user.
-    pub(crate) async fn shrink(&self) -> Result<String, String> {
+    pub(crate) async fn shrink(&self) -> Result<String, ShrinkError> {
         let started = Instant::now();
         let budget = self.test.shrink_for;
         let time_left =
@@ -74,7 +84,7 @@ impl FailedSeed<'_> {
         best: &Case,
         replays: &[CellReport],
         is_search_complete: bool,
-    ) -> Result<String, String> {
+    ) -> Result<String, ShrinkError> {
         let file = self.test.workspace.dir.join(format!("shrunk-{}.yaml", self.file_stem()));
         let command = self.test.run_command(&self.with_pins(file.clone()), &self.request());
         let mut lines = vec![format!("{}: {}", self.cell.id, self.violation)];
@@ -99,7 +109,7 @@ impl FailedSeed<'_> {
         round: u32,
         candidates: &[Case],
         limit: Duration,
-    ) -> Result<Vec<Failure>, String> {
+    ) -> Result<Vec<Failure>, ShrinkError> {
         let ids = (1..).map(|index| format!("candidate-{index}"));
         let cases: Vec<(String, &Case)> = ids.zip(candidates).collect();
         let suite = self.test.suite.explicit(&cases);
@@ -118,7 +128,7 @@ impl FailedSeed<'_> {
         round: u32,
         case: &Case,
         limit: Duration,
-    ) -> Result<Vec<CellReport>, String> {
+    ) -> Result<Vec<CellReport>, ShrinkError> {
         if interrupt::is_interrupted() {
             return Ok(Vec::new());
         }
@@ -136,7 +146,7 @@ impl FailedSeed<'_> {
         suite: &str,
         repeat: NonZeroU32,
         limit: Duration,
-    ) -> Result<Vec<CellReport>, String> {
+    ) -> Result<Vec<CellReport>, ShrinkError> {
         let workspace = &self.test.workspace;
         let out = workspace.dir.join("shrink").join(self.file_stem()).join(name);
         let files = self.with_pins(out.with_extension("yaml"));
@@ -145,16 +155,16 @@ impl FailedSeed<'_> {
         let command = self.test.run_command(&files, &request);
         let loaded = planning::load(&files, &workspace.workers);
         // Drops the warnings, which a candidate without a fault always gets.
-        fail_on_errors(validate(&loaded)).map_err(|problems| render_problems(&problems))?;
+        fail_on_errors(validate(&loaded)).map_err(ShrinkError::Invalid)?;
         let planned = planning::plan_validated(&loaded, &workspace.workers, request);
-        let runnable = planned.map_err(|problems| render_problems(&problems))?;
+        let runnable = planned.map_err(ShrinkError::Invalid)?;
         let progress = ProgressOutput::Nothing;
         let options = RunOptions { out, progress, ..workspace.options.clone() };
         let mut pipeline = Pipeline::new(&runnable, &options, command);
         pipeline.time_limit = Some(limit);
         let run = pipeline.run().await.map_err(|error| {
             error.print();
-            format!("the run in {} has no result", options.out.display())
+            ShrinkError::NoResult(options.out.clone())
         })?;
         Ok(run.report.cells)
     }

@@ -2,7 +2,7 @@
 
 use super::Workspace;
 use crate::drivers::planning::RunnablePlan;
-use crate::drivers::planning::cluster::ExistingCluster;
+use crate::drivers::planning::cluster::{ClusterRefusal, ExistingCluster, Reason};
 use crate::names::BrokerKind;
 use crate::plan::{Plan, Unit};
 use crate::suite::program::ProgramSpec;
@@ -13,12 +13,12 @@ impl Workspace {
         self,
         path: Option<&str>,
         broker: BrokerKind,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, ClusterRefusal> {
         let cluster = path.map(ExistingCluster::read).transpose()?;
         if let Some(cluster) = &cluster {
             if cluster.broker != broker {
-                let problem = format!("its broker is {}; remove --broker {broker}", cluster.broker);
-                return Err(cluster.error(&problem));
+                let reason = Reason::OtherBroker { declared: cluster.broker, given: broker };
+                return Err(cluster.refuse(reason));
             }
             cluster.check_pins(&self.pins)?;
         }
@@ -30,35 +30,25 @@ impl Workspace {
     pub(in crate::drivers) fn apply_cluster(
         &self,
         mut runnable: RunnablePlan,
-    ) -> Result<RunnablePlan, String> {
+    ) -> Result<RunnablePlan, ClusterRefusal> {
         let Some(cluster) = &self.cluster else { return Ok(runnable) };
         cluster.check_pins(&self.pins)?;
         let refusal = runnable.plan.units.iter().flat_map(Unit::programs).find_map(refuse_names);
-        if let Some(problem) = refusal {
-            return Err(cluster.error(&problem));
+        if let Some(reason) = refusal {
+            return Err(cluster.refuse(reason));
         }
         runnable.plan = cluster.restrict(runnable.plan);
         match reason_to_run_nothing(&runnable.plan) {
-            Some(reason) => Err(cluster.error(&format!("no scenario can run: {reason}"))),
+            Some(reason) => Err(cluster.refuse(Reason::Unsupported(reason.to_owned()))),
             None => Ok(runnable),
         }
     }
 }
 
 /// The name was either given or discovered.
-fn refuse_names(program: &ProgramSpec) -> Option<String> {
-    let (subject, fix) = match (program.fixed_topic(), program.fixed_group()) {
-        (Some(topic), _) => (
-            format!("topic {topic}"),
-            "let the service read its topics from $TOPIC and $DLQ, and name further ones like \
-             `{topic}.out`",
-        ),
-        (None, Some(group)) => {
-            (format!("group {group}"), "let the service read it from $GROUP, and pass no --group")
-        }
-        (None, None) => return None,
-    };
-    Some(format!("the fixed {subject} could be a real one on this cluster: {fix}"))
+fn refuse_names(program: &ProgramSpec) -> Option<Reason> {
+    let topic = program.fixed_topic().map(|topic| Reason::FixedTopic(topic.to_owned()));
+    topic.or_else(|| program.fixed_group().map(|group| Reason::FixedGroup(group.to_owned())))
 }
 
 /// `None` if any cell is supported.

@@ -19,6 +19,17 @@ use crate::saved::EvidenceError;
 
 const SAMPLES_PREFIX: &str = "samples-";
 
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum WriteError {
+    #[error("cannot write {}: {cause}", .file.display())]
+    Io { file: PathBuf, cause: io::Error },
+    #[error(
+        "{} is not empty and was not made by `{subcommand}`: pass another --dir",
+        .dir.display()
+    )]
+    ForeignDirectory { dir: PathBuf, subcommand: String },
+}
+
 pub(super) fn default_pins() -> &'static str {
     embedded::text("suites/pins.yaml")
 }
@@ -71,8 +82,8 @@ pub(super) fn remove_file(file: &Path) -> io::Result<()> {
 }
 
 /// Writes a suite that `subcommand` generated. A file that the user has edited is moved aside.
-pub(crate) fn write_file(file: &Path, subcommand: &str, suite: &str) -> Result<(), String> {
-    let error = |e: io::Error| format!("cannot write {}: {e}", file.display());
+pub(crate) fn write_file(file: &Path, subcommand: &str, suite: &str) -> Result<(), WriteError> {
+    let error = |cause| WriteError::Io { file: file.to_owned(), cause };
     if let Ok(bytes) = fs::read(file)
         && !is_unedited(&bytes)
     {
@@ -101,15 +112,13 @@ fn has_foreign_files(dir: &Path) -> bool {
 }
 
 /// Writes `SUBCOMMAND.yaml` and, unless it exists, `pins.yaml`. Returns both paths.
-pub(super) fn write(dir: &Path, subcommand: &str, suite: &str) -> Result<[PathBuf; 2], String> {
+pub(super) fn write(dir: &Path, subcommand: &str, suite: &str) -> Result<[PathBuf; 2], WriteError> {
     let file = dir.join(format!("{subcommand}.yaml"));
     let signature = format!("`ackproof {subcommand}`");
     let was_generated = fs::read_to_string(&file).is_ok_and(|text| text.contains(&signature));
     if !was_generated && has_foreign_files(dir) {
-        return Err(format!(
-            "{} is not empty and was not made by `{subcommand}`: pass another --dir",
-            dir.display()
-        ));
+        let subcommand = subcommand.to_owned();
+        return Err(WriteError::ForeignDirectory { dir: dir.to_owned(), subcommand });
     }
     write_file(&file, subcommand, suite)?;
     let pins = dir.join("pins.yaml");
@@ -117,7 +126,7 @@ pub(super) fn write(dir: &Path, subcommand: &str, suite: &str) -> Result<[PathBu
         // The first line names a schema that is not beside the new file.
         let text = default_pins();
         fs::write(&pins, text.split_once('\n').map_or(text, |(_, rest)| rest))
-            .map_err(|e| format!("cannot write {}: {e}", pins.display()))?;
+            .map_err(|cause| WriteError::Io { file: pins.clone(), cause })?;
     }
     Ok([file, pins])
 }

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use super::pin::broker_named;
 use super::worker_dirs::WorkerManifests;
 use crate::drivers::stderr;
-use crate::names::BrokerKind;
 use crate::plan::{Plan, Request};
 use crate::suite::manifest::{self, WorkerManifest};
 use crate::suite::pins::is_pin;
@@ -78,7 +78,7 @@ fn add_pin(workers: &mut WorkerManifests, pin: &str) -> Result<String, Vec<Probl
         return Ok(pin.to_owned());
     };
     let releases = client.releases.as_ref();
-    if BrokerKind::ALL.iter().any(|broker| broker.to_string() == name) {
+    if broker_named(name).is_some() {
         if client.can_resolve(value.split('@').next().unwrap_or_default())
             && let Some(alias) = releases.and_then(|releases| releases.alias.as_ref())
         {

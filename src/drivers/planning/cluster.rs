@@ -2,11 +2,58 @@
 
 use std::path::Path;
 
+use super::pin::is_of_broker;
 use crate::brokers::external::cluster_file::ClusterFile;
+use crate::brokers::external::error::ClusterError;
 use crate::drivers::stderr;
 use crate::names::BrokerKind;
 use crate::plan::Plan;
 use crate::plan::external::{self, BrokerSettings};
+use crate::suite::problem::{Problem, ProblemDetails};
+use crate::suite::rule::Rule;
+
+/// Why nothing can run on the cluster of a file.
+#[derive(Debug, thiserror::Error)]
+#[error("--cluster {path}: {reason}")]
+pub(crate) struct ClusterRefusal {
+    path: String,
+    reason: Reason,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Reason {
+    #[error(transparent)]
+    File(Box<ClusterError>),
+    #[error("the file declares the version; remove --pin {0}")]
+    Pinned(String),
+    #[error("its broker is {declared}; remove --broker {given}")]
+    OtherBroker { declared: BrokerKind, given: BrokerKind },
+    #[error("no selected cell uses {0}; change the selection")]
+    NoCell(BrokerKind),
+    #[error("no scenario can run: {0}")]
+    Unsupported(String),
+    #[error(
+        "the fixed topic {0} could be a real one on this cluster: let the service read its topics \
+         from $TOPIC and $DLQ, and name further ones like `{{topic}}.out`"
+    )]
+    FixedTopic(String),
+    #[error(
+        "the fixed group {0} could be a real one on this cluster: let the service read it from \
+         $GROUP, and pass no --group"
+    )]
+    FixedGroup(String),
+}
+
+impl From<ClusterRefusal> for Vec<Problem> {
+    fn from(refusal: ClusterRefusal) -> Self {
+        let rule = match refusal.reason {
+            Reason::Pinned(_) => Rule::BadPin,
+            Reason::NoCell(_) => Rule::NoCell,
+            _ => Rule::BadOption,
+        };
+        vec![Problem::in_request(rule, ProblemDetails::new(refusal.to_string()))]
+    }
+}
 
 #[derive(Debug, Clone)]
 pub(crate) struct ExistingCluster {
@@ -18,9 +65,11 @@ pub(crate) struct ExistingCluster {
 }
 
 impl ExistingCluster {
-    pub(crate) fn read(path: &str) -> Result<Self, String> {
-        let file = ClusterFile::read(Path::new(path))
-            .map_err(|problem| error_in(path, &problem.to_string()))?;
+    pub(crate) fn read(path: &str) -> Result<Self, ClusterRefusal> {
+        let file = ClusterFile::read(Path::new(path)).map_err(|error| ClusterRefusal {
+            path: path.to_owned(),
+            reason: Reason::File(Box::new(error)),
+        })?;
         let ClusterFile { broker, version, settings, is_assumed, .. } = file;
         if is_assumed {
             stderr::warn_once(&format!(
@@ -32,8 +81,8 @@ impl ExistingCluster {
         Ok(Self { path: path.to_owned(), broker, version, settings })
     }
 
-    pub(crate) fn error(&self, problem: &str) -> String {
-        error_in(&self.path, problem)
+    pub(crate) fn refuse(&self, reason: Reason) -> ClusterRefusal {
+        ClusterRefusal { path: self.path.clone(), reason }
     }
 
     /// The declared version, as a value of `--pin`.
@@ -41,12 +90,9 @@ impl ExistingCluster {
         format!("{}={}", self.broker, self.version)
     }
 
-    pub(crate) fn check_pins(&self, pins: &[String]) -> Result<(), String> {
-        let prefix = format!("{}=", self.broker);
-        match pins.iter().find(|pin| pin.starts_with(&prefix)) {
-            Some(pin) => {
-                Err(self.error(&format!("the file declares the version; remove --pin {pin}")))
-            }
+    pub(crate) fn check_pins(&self, pins: &[String]) -> Result<(), ClusterRefusal> {
+        match pins.iter().find(|pin| is_of_broker(pin, self.broker)) {
+            Some(pin) => Err(self.refuse(Reason::Pinned(pin.clone()))),
             None => Ok(()),
         }
     }
@@ -55,8 +101,4 @@ impl ExistingCluster {
     pub(crate) fn restrict(&self, plan: Plan) -> Plan {
         external::restrict(plan, &self.path, self.broker, &self.settings)
     }
-}
-
-fn error_in(path: &str, problem: &str) -> String {
-    format!("--cluster {path}: {problem}")
 }

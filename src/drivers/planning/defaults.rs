@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::{RunnablePlan, worker_dirs};
+use super::{RunnablePlan, pin, worker_dirs};
 use crate::drivers::pipeline::pins_lock;
 use crate::drivers::{planning, stderr};
 use crate::env::checkout;
@@ -244,7 +244,7 @@ pub(super) fn complete_versions(loaded: &LoadedFiles, request: &mut Request) {
     for broker in BrokerKind::ALL {
         let name = broker.to_string();
         let is_pinned = selected.iter().any(|(_, set)| set.contains_key(&ServerKind::from(broker)))
-            || request.overrides.iter().any(|pin| pin.starts_with(&format!("{name}=")));
+            || request.overrides.iter().any(|pin| pin::is_of_broker(pin, broker));
         let is_needed = !request.excludes(broker)
             && loaded.scenarios().any(|(.., scenario)| scenario.brokers.contains(&broker));
         if !selected.is_empty() && is_needed && !is_pinned {

@@ -6,6 +6,7 @@ pub(crate) mod client_pins;
 pub(crate) mod cluster;
 pub(crate) mod defaults;
 pub(super) mod generated;
+pub(crate) mod pin;
 pub(crate) mod secrets;
 pub(crate) mod selection;
 mod unused_pins;

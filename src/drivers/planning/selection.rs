@@ -3,14 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use super::cluster::ExistingCluster;
+use super::cluster::{ExistingCluster, Reason};
 use super::defaults::Suites;
 use super::{RunnablePlan, unused_pins};
 use crate::drivers::run_command::RunCommand;
 use crate::plan::{Request, SubjectMode};
 use crate::suite::Problem;
-use crate::suite::problem::ProblemDetails;
-use crate::suite::rule::Rule;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Selection {
@@ -58,21 +56,14 @@ impl Selection {
 
     /// Pins the cluster's version, and restricts the plan to what the cluster can run.
     fn plan_for_cluster(&self, suites: &Suites, path: &str) -> Result<RunnablePlan, Vec<Problem>> {
-        let problem = |rule: Rule, message: String| {
-            vec![Problem::in_request(rule, ProblemDetails::new(message))]
-        };
-        let cluster =
-            ExistingCluster::read(path).map_err(|error| problem(Rule::BadOption, error))?;
-        cluster
-            .check_pins(&self.request.overrides)
-            .map_err(|error| problem(Rule::BadPin, error))?;
+        let cluster = ExistingCluster::read(path)?;
+        cluster.check_pins(&self.request.overrides)?;
         let mut request = self.request.clone();
         request.overrides.push(cluster.pin());
         let mut runnable = suites.plan(self.workers.as_deref(), &request)?;
         runnable.plan = cluster.restrict(runnable.plan);
         if runnable.plan.cells.is_empty() {
-            let message = format!("no selected cell uses {}; change the selection", cluster.broker);
-            return Err(problem(Rule::NoCell, cluster.error(&message)));
+            return Err(cluster.refuse(Reason::NoCell(cluster.broker)).into());
         }
         Ok(runnable)
     }

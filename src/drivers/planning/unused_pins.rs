@@ -1,13 +1,12 @@
 //! Reports the requested versions that no planned cell uses, so that a run is not mistaken for a
 //! test of those versions.
 
-use super::RunnablePlan;
+use super::{RunnablePlan, pin};
 use crate::drivers::stderr;
-use crate::names::BrokerKind;
 use crate::plan::{self, Plan, Request};
 use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
-use crate::suite::{LoadedFiles, Problem, notation};
+use crate::suite::{LoadedFiles, Problem};
 
 /// Warns about each unused pin. A client set is an error if none of its pins applies.
 pub(super) fn check(
@@ -35,9 +34,7 @@ pub(super) fn check(
 
 /// `NAME=VERSION` as the plan has it: without a `v` prefix or the path of a local build.
 fn plain_pin(pin: &str) -> String {
-    let Some((name, value)) = pin.split_once('=') else { return pin.to_owned() };
-    let version = value.split_once('@').map_or(value, |(version, _)| version);
-    format!("{name}={}", notation::strip_version_prefix(version).unwrap_or(version))
+    pin::split(pin).map_or_else(|| pin.to_owned(), |(name, version)| format!("{name}={version}"))
 }
 
 fn check_client_set(
@@ -81,7 +78,7 @@ fn check_client_set(
 /// `--pin` replaces a set's version on purpose. A broker's name always means the broker.
 fn is_overridden(library: &str, request: &Request) -> bool {
     request.overrides.iter().filter_map(|pin| pin.split_once('=')).any(|(name, _)| {
-        let is_broker = BrokerKind::ALL.iter().any(|broker| broker.to_string() == name);
+        let is_broker = pin::broker_named(name).is_some();
         let mut clients = request.manifests.iter().filter_map(|worker| worker.client_named(name));
         !is_broker && clients.any(|(_, client)| client.library == library)
     })

@@ -265,13 +265,15 @@ impl ServiceTest {
         let Workspace { dir, workers, .. } = &self.workspace;
         let mut saved = scenarios.to_vec();
         saved.retain(|scenario| !needs_both_versions(&scenario.id));
-        let files = generated::write(dir, "try", &yaml::suite_with_merges("try", &saved))?;
+        let files = generated::write(dir, "try", &yaml::suite_with_merges("try", &saved))
+            .map_err(|error| error.to_string())?;
         self.service.save_samples()?;
         if let Some(old) = &self.service.old_version {
             return self.plan_with_old(old, scenarios);
         }
         let planned = planning::plan_files(&files, workers, self.workspace.request());
-        self.workspace.apply_cluster(planned.map_err(|problems| first_error(&problems))?)
+        let runnable = planned.map_err(|problems| first_error(&problems))?;
+        self.workspace.apply_cluster(runnable).map_err(|error| error.to_string())
     }
 
     /// The command that runs the saved suite. Repeating `try` would generate a new one.
@@ -292,7 +294,8 @@ fn plan_unsaved(workspace: &Workspace, scenarios: &[Scenario]) -> Result<Runnabl
     let pins = saved_pins.as_deref().unwrap_or(generated::default_pins());
     let files = [("try.yaml", suite.as_str()), ("pins.yaml", pins)];
     let planned = planning::plan_texts(&files, &workspace.workers, workspace.request());
-    workspace.apply_cluster(planned.map_err(|problems| first_error(&problems))?)
+    let runnable = planned.map_err(|problems| first_error(&problems))?;
+    workspace.apply_cluster(runnable).map_err(|error| error.to_string())
 }
 
 fn first_error(problems: &[Problem]) -> String {

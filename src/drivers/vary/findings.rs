@@ -184,7 +184,8 @@ impl<'a> Investigator<'a> {
         let header = lines.join("\n").replace('\n', "\n# ");
         let suite = case::suite(&[(id, case.clone())]);
         let text = format!("# `{symptom}` with {}\n# {header}\n{suite}", target.subject.label);
-        lines.extend(generated::write_file(&file, "chaos", &text).err());
+        let written = generated::write_file(&file, "chaos", &text);
+        lines.extend(written.err().map(|error| error.to_string()));
     }
 }
 

@@ -54,7 +54,7 @@ use self::shipped::ShippedScenario;
 use self::space::Space;
 use self::summary::Summary;
 use self::target::{Target, UPGRADE_FILE};
-use super::generated::{self, Workspace};
+use super::generated::{self, Workspace, WriteError};
 use super::pipeline::interrupt::is_interrupted;
 use super::planning::worker_dirs::WorkerManifests;
 use super::run_command::RunCommand;
@@ -130,10 +130,10 @@ impl<'a> Search<'a> {
     pub(crate) async fn run(&self) -> Result<Summary, Error> {
         let first_seeds = self.request.first_seeds();
         if first_seeds.is_empty() {
-            return Err(Error::Usage(String::from("this --shard has no seed: use fewer shards")));
+            return Err(Error::usage("this --shard has no seed: use fewer shards"));
         }
         let _lock = self.target.workspace.lock()?;
-        self.prepare_directory(&first_seeds).map_err(Error::Usage)?;
+        self.prepare_directory(&first_seeds).map_err(Error::usage)?;
         self.announce();
         let started = Runner::start(&self.target, self.budget.map(Budget::end)).await;
         let runner = started.map_err(|error| self.explain_failed_start(error))?;
@@ -149,7 +149,7 @@ impl<'a> Search<'a> {
         Ok(summary)
     }
 
-    fn prepare_directory(&self, first_seeds: &[u64]) -> Result<(), String> {
+    fn prepare_directory(&self, first_seeds: &[u64]) -> Result<(), WriteError> {
         let dir = &self.target.workspace.dir;
         generated::write(dir, "chaos", &case::suite(&generate::cases(&self.space, first_seeds)))?;
         if let Some(upgrade) = &self.target.subject.upgrade {

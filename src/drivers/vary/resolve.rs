@@ -11,29 +11,50 @@ use super::{VaryRequest, case, generate};
 use crate::drivers::generated::scenario::Scenario;
 use crate::drivers::generated::{self, Workspace, yaml};
 use crate::drivers::planning::generated::Planner;
+use crate::drivers::planning::pin::{self, broker_named};
 use crate::drivers::planning::worker_dirs::WorkerManifests;
 use crate::drivers::planning::{self, RunnablePlan};
 use crate::drivers::{Error, stderr};
 use crate::names::{BrokerKind, Level};
 use crate::plan::{Cell, Request};
-use crate::spec::script::{Action, Script, Step};
+use crate::spec::script::{Action, CAPABILITY, Script, Step};
 use crate::suite::manifest::{ClientManifest, WorkerManifest};
 use crate::suite::model::SubscriptionType;
 use crate::suite::problem::ProblemDetails;
 use crate::suite::version_range::{RangeCoverage, VersionRange};
-use crate::suite::{self, LoadedFiles, Problem, notation, server_pin};
+use crate::suite::{self, LoadedFiles, Problem, server_pin};
 
 /// The worker that needs no toolchain.
 const DEFAULT_WORKER: &str = "rust";
 const SHARE_GROUP_VERSIONS: &str = ">=4.2";
 const CONSUMER_PROTOCOL_VERSIONS: &str = ">=4.0";
 
-fn name_of(pin: &str) -> &str {
-    pin.split_once('=').map_or(pin, |(name, _)| name)
+/// Why no worker fits a search.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum WorkerError {
+    #[error(
+        "--pin {pin} names a {other} client, but this search uses {broker}: remove the pin, or \
+         use --broker {other}"
+    )]
+    OtherBroker { pin: String, other: BrokerKind, broker: BrokerKind },
+    #[error(
+        "--against {against} names nothing that this search uses: name one of {}, or change \
+         --broker or --workers",
+        .names.join(", ")
+    )]
+    UnusedReference { against: String, names: Vec<String> },
+    #[error("--vary needs one worker with a {broker} client, but --workers has {count}")]
+    NoSingleWorker { broker: BrokerKind, count: usize },
+    #[error(
+        "the worker for {library} does not support --vary: its manifest needs `vary` and the \
+         capability `{}`; select another with --workers",
+        CAPABILITY
+    )]
+    Unsupported { library: String },
 }
 
-fn broker_named(name: &str) -> Option<BrokerKind> {
-    BrokerKind::ALL.into_iter().find(|broker| broker.to_string() == name)
+fn name_of(pin: &str) -> &str {
+    pin.split_once('=').map_or(pin, |(name, _)| name)
 }
 
 /// A broker's name always means the broker, even if a library has that name too.
@@ -53,8 +74,8 @@ pub(super) fn resolve(
     manifests: &WorkerManifests,
 ) -> Result<(Target, Space), Error> {
     let broker = request.broker;
-    reject_clients_of_other_brokers(request, manifests).map_err(Error::Usage)?;
-    let (manifest, dir) = select_worker(request, manifests).map_err(Error::Usage)?;
+    reject_clients_of_other_brokers(request, manifests).map_err(Error::usage)?;
+    let (manifest, dir) = select_worker(request, manifests).map_err(Error::usage)?;
     let workspace = Workspace { workers: dir.clone(), ..request.workspace.clone() };
     let reference_pins = request
         .against
@@ -64,7 +85,7 @@ pub(super) fn resolve(
     let reference_client =
         reference_pins.as_ref().map(|pins| pinned_client(manifest, broker, pins));
     let mut space = Space::common_to(broker, &subject_client, reference_client.as_ref())
-        .map_err(Error::Usage)?;
+        .map_err(Error::usage)?;
     if let Some(file) = &request.client_config {
         let clients: Vec<_> = [&subject_client].into_iter().chain(&reference_client).collect();
         space.fix(&load_client_config(file, broker, &clients)?);
@@ -161,15 +182,12 @@ fn upgrade_pins(target: &Target, broker: BrokerKind) -> Option<String> {
 fn reject_clients_of_other_brokers(
     request: &VaryRequest,
     manifests: &WorkerManifests,
-) -> Result<(), String> {
+) -> Result<(), WorkerError> {
     let pins = request.workspace.pins.iter();
     for pin in pins.filter(|pin| broker_named(name_of(pin)).is_none()) {
         let broker = request.broker;
         if let Some(other) = broker_of_pin(pin, manifests).filter(|other| *other != broker) {
-            return Err(format!(
-                "--pin {pin} names a {other} client, but this search uses {broker}: remove the \
-                 pin, or use --broker {other}"
-            ));
+            return Err(WorkerError::OtherBroker { pin: pin.clone(), other, broker });
         }
     }
     Ok(())
@@ -179,7 +197,7 @@ fn reject_clients_of_other_brokers(
 fn select_worker<'a>(
     request: &VaryRequest,
     manifests: &'a WorkerManifests,
-) -> Result<&'a (WorkerManifest, PathBuf), String> {
+) -> Result<&'a (WorkerManifest, PathBuf), WorkerError> {
     let broker = request.broker;
     let mut workers: Vec<&(WorkerManifest, PathBuf)> = manifests.iter().collect();
     workers.retain(|(manifest, _)| manifest.is_usual && manifest.clients.contains_key(&broker));
@@ -192,20 +210,13 @@ fn select_worker<'a>(
         return pinned_by(against).ok_or_else(|| {
             let mut names = vec![broker.to_string()];
             names.extend(workers.iter().map(|(worker, _)| pin_name(&worker.clients[&broker])));
-            format!(
-                "--against {against} names nothing that this search uses: name one of {}, or \
-                 change --broker or --workers",
-                names.join(", ")
-            )
+            WorkerError::UnusedReference { against: against.clone(), names }
         });
     }
     let pinned = request.workspace.pins.iter().find_map(pinned_by);
     let only = workers.first().copied().filter(|_| workers.len() == 1);
     let default = workers.iter().copied().find(|(manifest, _)| manifest.name == DEFAULT_WORKER);
-    pinned.or(only).or(default).ok_or_else(|| {
-        let count = workers.len();
-        format!("--vary needs one worker with a {broker} client, but --workers has {count}")
-    })
+    pinned.or(only).or(default).ok_or(WorkerError::NoSingleWorker { broker, count: workers.len() })
 }
 
 fn pin_name(client: &ClientManifest) -> String {
@@ -228,9 +239,7 @@ fn replace_pin(pins: &[String], against: &str, client: &ClientManifest) -> Vec<S
 fn pinned_client(manifest: &WorkerManifest, broker: BrokerKind, pins: &[String]) -> ClientManifest {
     let client = &manifest.clients[&broker];
     let variant = pins.iter().find(|pin| pins_client(pin, client)).and_then(|pin| {
-        let (_, value) = pin.split_once('=')?;
-        let version = value.split_once('@').map_or(value, |(version, _)| version);
-        let version = notation::strip_version_prefix(version).unwrap_or(version);
+        let (_, version) = pin::split(pin)?;
         manifest.pinned_variant(&client.library, version, None)?.clients.remove(&broker)
     });
     variant.unwrap_or_else(|| client.clone())

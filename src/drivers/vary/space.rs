@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 pub(super) use self::limits::LimitRange;
 use super::case::{OptionGroup, PARTITION_DISCOVERY};
+use super::resolve::WorkerError;
 use super::swarm::Limit;
 use crate::names::BrokerKind;
 use crate::spec::script::{Action, CAPABILITY, Shape, TOPICS_CAPABILITY};
@@ -71,18 +72,14 @@ impl Space {
         broker: BrokerKind,
         subject: &ClientManifest,
         reference: Option<&ClientManifest>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, WorkerError> {
         let versions: Vec<&ClientManifest> = [subject].into_iter().chain(reference).collect();
         let mut capabilities: BTreeSet<String> = subject.capabilities.iter().cloned().collect();
         capabilities
             .retain(|name| versions.iter().all(|client| client.capabilities.contains(name)));
         let Some(mut spec) = subject.vary.clone().filter(|_| capabilities.contains(CAPABILITY))
         else {
-            return Err(format!(
-                "the worker for {} does not support --vary: its manifest needs `vary` and the \
-                 capability `{CAPABILITY}`; select another with --workers",
-                subject.library
-            ));
+            return Err(WorkerError::Unsupported { library: subject.library.clone() });
         };
         let has_option =
             |name: &str| versions.iter().all(|client| client.missing_option(name).is_none());

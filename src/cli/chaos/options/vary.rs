@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Args;
 
 use super::{ChaosArguments, parse_milliseconds};
+use crate::cli::option_error::OptionError;
 use crate::drivers::planning::worker_dirs::WorkerManifests;
 use crate::drivers::vary::{Shard, VaryRequest, broker_of_pin};
 
@@ -51,14 +52,13 @@ impl ChaosArguments {
     pub(in crate::cli::chaos) fn to_vary_request(
         &self,
         manifests: &WorkerManifests,
-    ) -> Result<VaryRequest, String> {
+    ) -> Result<VaryRequest, OptionError> {
         let Self { shared, service, vary, .. } = self;
         if service.describes_service(shared) {
-            let fix = "remove the command and the options that describe a service";
-            return Err(format!("--vary tests a client library, not a service: {fix}"));
+            return Err(OptionError::ServiceWithVary);
         }
         if vary.search_for.is_some() && self.seeds.len() > 1 {
-            return Err(String::from("with --for, --seed is the first seed: give only one"));
+            return Err(OptionError::SeveralFirstSeeds);
         }
         let workspace = shared.workspace(service);
         let mut pins = vary.against.iter().chain(&workspace.pins);
@@ -66,14 +66,9 @@ impl ChaosArguments {
         let broker = match (inferred_broker, &vary.against) {
             _ if shared.broker.is_some() => service.broker_kind(shared)?,
             (Some(broker), _) => broker,
-            (None, Some(against)) => {
-                return Err(format!(
-                    "--against {against} names neither a broker nor a client library of the \
-                     selected workers: `ackproof list --clients` shows the libraries"
-                ));
-            }
+            (None, Some(against)) => return Err(OptionError::UnknownReference(against.clone())),
             (None, None) => {
-                return Err(String::from("--vary needs --broker kafka or --broker pulsar"));
+                return Err(OptionError::Needs("--vary", "--broker kafka or --broker pulsar"));
             }
         };
         Ok(VaryRequest {
@@ -98,14 +93,12 @@ fn parse_pin(text: &str) -> Result<String, &'static str> {
     }
 }
 
-fn parse_shard(text: &str) -> Result<Shard, String> {
+fn parse_shard(text: &str) -> Result<Shard, OptionError> {
     let (index, count) = text.split_once('/').unwrap_or_default();
     match (index.parse::<u64>(), count.parse::<u64>()) {
         (Ok(index), Ok(count)) if (1..=count).contains(&index) && count <= MAX_SHARDS => {
             Ok(Shard { index, count })
         }
-        _ => Err(format!(
-            "invalid --shard `{text}`: expected I/N, such as `2/5`, with N up to {MAX_SHARDS}"
-        )),
+        _ => Err(OptionError::InvalidShard { text: text.to_owned(), max: MAX_SHARDS }),
     }
 }

@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use super::*;
 use crate::drivers::planning::plan_with_manifests;
 use crate::drivers::planning::worker_dirs::{self, WORKERS_DIR};
+use crate::names::BrokerKind;
 
 static BUILT_IN: LazyLock<WorkerManifests> =
     LazyLock::new(|| worker_dirs::manifests(Path::new(WORKERS_DIR), "--workers").unwrap());

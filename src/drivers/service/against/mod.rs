@@ -13,7 +13,7 @@ use super::{Behaviour, ServiceTest};
 use crate::drivers::generated::Workspace;
 use crate::drivers::generated::scenario::{PRODUCER, Scenario};
 use crate::drivers::pipeline::options::OnFailure;
-use crate::drivers::planning::RunnablePlan;
+use crate::drivers::planning::{RunnablePlan, pin};
 use crate::effects::postgres::migrations::paths_in;
 use crate::plan::trial::{FAULT_FREE, Renewed, Trial};
 use crate::plan::{Cell, Plan, Unit};
@@ -113,10 +113,10 @@ impl ServiceTest {
     fn workspace_of(&self, old: &OldVersion) -> Result<Workspace, String> {
         let mut workspace = Workspace { pins: old.pins.clone(), ..self.workspace.clone() };
         let broker = self.service.broker;
-        let is_of_broker = |pin: &String| pin.starts_with(&format!("{broker}="));
+        let is_of_broker = |pin: &String| pin::is_of_broker(pin, broker);
         if let Some(path) = &old.cluster {
             workspace.pins.retain(|pin| !is_of_broker(pin));
-            return workspace.with_cluster(Some(path), broker);
+            return workspace.with_cluster(Some(path), broker).map_err(|error| error.to_string());
         }
         if old.pins.iter().any(is_of_broker) {
             workspace.cluster = None;
