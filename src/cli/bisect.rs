@@ -54,19 +54,9 @@ fn parse_max_runs(text: &str) -> Result<u32, &'static str> {
 }
 
 pub(super) async fn run(arguments: BisectArguments) -> Result<u8, Error> {
-    let BisectArguments {
-        name,
-        good,
-        bad,
-        versions,
-        max_runs,
-        selection,
-        planning,
-        out,
-        execution,
-    } = arguments;
-    let selection = selection.into_selection(planning);
-    let options = execution.into_run_options(out);
+    let BisectArguments { name, good, bad, versions, max_runs, .. } = arguments;
+    let selection = arguments.selection.into_selection(arguments.planning);
+    let options = arguments.execution.into_run_options(arguments.out);
     let request = BisectRequest { name, good, bad, versions, max_runs, selection, options };
     let result = bisect::run(&request).await?;
     let code = match result.error {

@@ -10,7 +10,7 @@ use tracing_subscriber::EnvFilter;
 use super::arguments::{WORKERS_VARIABLE, command_line, path_or_built_in};
 use super::explain::Explanations;
 use super::redaction::{RedactedStderr, load_redaction_patterns};
-use super::run_options::{RunArguments, Verbosity};
+use super::run_options::{self, RunArguments};
 use super::selection::{PlanArguments, SelectionArguments};
 use super::service_file::{self, FileArguments};
 use super::{
@@ -56,8 +56,6 @@ enum Command {
         baseline: Option<BaselineReport>,
         #[command(flatten)]
         running: RunArguments,
-        #[command(flatten)]
-        verbosity: Verbosity,
     },
     /// Crash-test your consumer and report lost or duplicated writes.
     ///
@@ -71,8 +69,6 @@ enum Command {
         service: Box<try_command::ServiceOptions>,
         #[command(flatten)]
         looping: try_command::LoopArguments,
-        #[command(flatten)]
-        verbosity: Verbosity,
     },
     /// Inject a seeded schedule of overlapping faults, and shrink a failure to a small suite.
     ///
@@ -83,8 +79,6 @@ enum Command {
         file: FileArguments,
         #[command(flatten)]
         options: Box<chaos::ChaosArguments>,
-        #[command(flatten)]
-        verbosity: Verbosity,
     },
     /// Rerun the failed and inconclusive cells of an earlier run with the same seeds.
     Rerun {
@@ -100,17 +94,10 @@ enum Command {
         out: PathBuf,
         #[command(flatten)]
         running: RunArguments,
-        #[command(flatten)]
-        verbosity: Verbosity,
     },
     /// Find unsafe crash points by killing a worker before and after each protocol frame of one
     /// event.
-    Sweep {
-        #[command(flatten)]
-        arguments: sweep::SweepArguments,
-        #[command(flatten)]
-        verbosity: Verbosity,
-    },
+    Sweep(sweep::SweepArguments),
     /// Find the first release of a client library or server that fails a scenario.
     ///
     /// Exit codes: 0 found; 2 invalid command line or suite; 3 an end was not confirmed, or
@@ -119,12 +106,7 @@ enum Command {
         override_usage = "ackproof bisect [OPTIONS] --good <VERSION> --bad <VERSION>\n       \
         <NAME> [PATHS]..."
     )]
-    Bisect {
-        #[command(flatten)]
-        arguments: Box<bisect::BisectArguments>,
-        #[command(flatten)]
-        verbosity: Verbosity,
-    },
+    Bisect(Box<bisect::BisectArguments>),
     /// Recompute a run's verdicts from its recorded evidence and rewrite its reports.
     Judge {
         /// Read the run from this output directory.
@@ -264,7 +246,7 @@ impl From<Broker> for BrokerKind {
 
 /// The clap definition of all subcommands and options.
 pub fn definition() -> clap::Command {
-    super::help::arrange(Cli::command())
+    super::help::arrange(Cli::command().mut_subcommands(run_options::add_verbose_flag))
 }
 
 /// An empty `ACKPROOF_WORKERS` counts as unset, like every other variable.
@@ -277,8 +259,11 @@ pub(super) fn parser() -> clap::Command {
     definition().mut_subcommands(|command| command.mut_args(ignore_empty_variable))
 }
 
+/// Also applies `--verbose`.
 fn parse_arguments(parser: clap::Command, arguments: &[OsString]) -> Result<Command, clap::Error> {
-    Ok(Cli::from_arg_matches(&parser.try_get_matches_from(arguments)?)?.command)
+    let matches = parser.try_get_matches_from(arguments)?;
+    progress::set_verbose(run_options::is_verbose(&matches));
+    Ok(Cli::from_arg_matches(&matches)?.command)
 }
 
 /// The problems quote lines of the file, which the user's redaction patterns must cover.
@@ -314,15 +299,6 @@ pub fn main() -> u8 {
         }
     };
     init_logging();
-    if let Command::Run { verbosity, .. }
-    | Command::Rerun { verbosity, .. }
-    | Command::Try { verbosity, .. }
-    | Command::Bisect { verbosity, .. }
-    | Command::Chaos { verbosity, .. }
-    | Command::Sweep { verbosity, .. } = &command
-    {
-        progress::set_verbose(verbosity.verbose);
-    }
     // `doctor` lists these problems with its other checks.
     if let Err(problems) = load_redaction_patterns()
         && !matches!(command, Command::Doctor { .. })
@@ -369,13 +345,13 @@ fn init_logging() {
 
 async fn dispatch(command: Command) -> Result<u8, Error> {
     let code = match command {
-        Command::Run { selection, planning, out, running, locked, baseline, .. } => {
+        Command::Run { selection, planning, out, running, locked, baseline } => {
             let (runnable, lock_file) = selection.into_selection(planning).load_and_plan()?;
             let lock = locked.then_some(lock_file);
             let options = RunOptions { lock, baseline, ..running.into_run_options(out) };
             run::run_if_comparable(&options, command_line(), &runnable).await
         }
-        Command::Rerun { dir, workers, out, running, .. } => {
+        Command::Rerun { dir, workers, out, running } => {
             rerun::rerun(&dir, &workers, running.into_run_options(out)).await
         }
         Command::Try { arguments, looping, .. } if looping.watch => {
@@ -384,8 +360,8 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
         Command::Try { arguments, service, looping, .. } => {
             try_command::run_with(&arguments, &service, &looping, None).await?
         }
-        Command::Sweep { arguments, .. } => sweep::sweep(arguments, command_line()).await,
-        Command::Bisect { arguments, .. } => bisect::run(*arguments).await?,
+        Command::Sweep(arguments) => sweep::sweep(arguments, command_line()).await,
+        Command::Bisect(arguments) => bisect::run(*arguments).await?,
         Command::Chaos { options, .. } => chaos::run(&options).await?,
         Command::Judge { dir } => judge::judge(&dir),
         Command::Verify { report, expect } => verify::verify(&report, expect.as_ref()),
@@ -400,7 +376,7 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
         },
         Command::Init { dir, broker, partitions, draft } => {
             let options = init::InitOptions { broker: broker.into(), partitions };
-            init::run(&dir, options, &draft)
+            output::print_result(&init::run(&dir, options, &draft)?, exit::OK)
         }
         Command::Export(arguments) => print_text_or_problem(export::export(&arguments)),
         Command::Plan { selection, planning, json } => {

@@ -10,12 +10,13 @@ use std::{fs, io};
 
 use clap::Args;
 
+use super::schema;
 use super::service_file::FILE_NAMES;
-use super::{exit, output, schema};
 use crate::checks::format_count;
 use crate::containers::compose::files::{DEFAULT_NAMES, with_override};
 use crate::containers::compose::kind::ServiceKind;
 use crate::containers::compose::project::{Project, Service};
+use crate::drivers::Error;
 use crate::drivers::draft::Drafter;
 use crate::env::checkout::embedded;
 use crate::names::BrokerKind;
@@ -56,18 +57,17 @@ pub struct InitOptions {
     pub partitions: u16,
 }
 
-/// Creates a suite or a service file, and returns the exit code.
-pub(super) fn run(dir: &Path, options: InitOptions, arguments: &DraftArguments) -> u8 {
-    let result = if arguments.compose.is_some() || arguments.host_command {
-        write_service_file(arguments)
-    } else {
-        let summary = init(dir, options).map_err(|problem| problem.rendered.to_string());
-        summary.map(|text| text + &compose_hint())
-    };
-    match result {
-        Ok(text) => output::print_result(&text, exit::OK),
-        Err(message) => output::fail(exit::USAGE, message),
+/// Creates a suite or a service file, and returns a summary.
+pub(super) fn run(
+    dir: &Path,
+    options: InitOptions,
+    draft: &DraftArguments,
+) -> Result<String, Error> {
+    if draft.compose.is_some() || draft.host_command {
+        return write_service_file(draft);
     }
+    let summary = init(dir, options).map_err(Error::usage)?;
+    Ok(summary + &compose_hint())
 }
 
 fn existing_service_file() -> Option<&'static str> {
@@ -90,21 +90,20 @@ fn compose_hint() -> String {
 }
 
 /// Writes the draft and the scripts of its probes, and returns a summary.
-fn write_service_file(arguments: &DraftArguments) -> Result<String, String> {
+fn write_service_file(arguments: &DraftArguments) -> Result<String, Error> {
     if let Some(name) = existing_service_file() {
-        return Err(format!(
-            "{name} already exists: move it away, as `init` never overwrites files"
-        ));
+        let fix = "move it away, as `init` never overwrites files";
+        return Err(Error::Usage(format!("{name} already exists: {fix}")));
     }
     let compose_files = match (arguments.compose.as_deref(), default_compose_file()) {
         (None, _) => Vec::new(),
         (Some([]), Some(name)) => with_override(&[name.to_owned()]),
-        (Some([]), None) => return Err(missing_compose_file()),
+        (Some([]), None) => return Err(Error::Usage(missing_compose_file())),
         (Some(named_files), _) => with_override(named_files),
     };
     let project = match compose_files.as_slice() {
         [] => Project::default(),
-        files => Project::read(files).map_err(|error| error.to_string())?,
+        files => Project::read(files).map_err(Error::usage)?,
     };
     let drafter = Drafter::new(&project, Path::new("."));
     let service = match &arguments.service {
@@ -120,7 +119,7 @@ fn write_service_file(arguments: &DraftArguments) -> Result<String, String> {
     new_files.push((FILE_NAMES[0], drafted.text.as_str()));
     for (name, content) in new_files {
         let path = Path::new(name);
-        create_file(path, content).map_err(|error| write_problem(path, &error).to_string())?;
+        create_file(path, content).map_err(|error| Error::usage(write_problem(path, &error)))?;
         let _ = writeln!(summary, "wrote {name}");
     }
     let origin = compose_files.join(" and ");
@@ -181,22 +180,24 @@ fn entries_of(dir: &Path) -> Vec<PathBuf> {
     entries.flatten().map(|entry| entry.path()).collect()
 }
 
-fn named_service<'a>(project: &'a Project, name: &str) -> Result<&'a Service, String> {
-    let service = project.service(name).map_err(|error| error.to_string())?;
+fn named_service<'a>(project: &'a Project, name: &str) -> Result<&'a Service, Error> {
+    let service = project.service(name).map_err(Error::usage)?;
     if service.kind() != ServiceKind::Other {
-        return Err(format!("`{name}` is a broker or a database: pass the consumer as --service"));
+        let fix = "pass the consumer as --service";
+        return Err(Error::Usage(format!("`{name}` is a broker or a database: {fix}")));
     }
     Ok(service)
 }
 
-fn choose_service<'a>(candidates: &[&'a Service]) -> Result<Option<&'a Service>, String> {
+fn choose_service<'a>(candidates: &[&'a Service]) -> Result<Option<&'a Service>, Error> {
     let can_ask = io::stdin().is_terminal() && io::stderr().is_terminal();
     if candidates.len() < 2 || !can_ask {
         return Ok(candidates.first().copied());
     }
     let names: Vec<&str> = candidates.iter().map(|service| service.name.as_str()).collect();
-    let index = question::choose(&names, io::stdin().lock(), io::stderr())
-        .map_err(|error| format!("cannot read the answer: {error}: pass --service NAME"))?;
+    let index = question::choose(&names, io::stdin().lock(), io::stderr()).map_err(|error| {
+        Error::Usage(format!("cannot read the answer: {error}: pass --service NAME"))
+    })?;
     Ok(Some(candidates[index]))
 }
 

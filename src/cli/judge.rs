@@ -17,11 +17,7 @@ const BACKUP_FILE: &str = "report.json.former";
 
 /// Judges the run in `dir`, prints whether `report.json` changed and returns the exit code.
 pub fn judge(dir: &Path) -> u8 {
-    let _lock = match DirectoryLock::acquire(dir) {
-        Ok(lock) => lock,
-        Err(error) => return output::fail(exit::USAGE, format!("cannot judge: {error}")),
-    };
-    let (previous, rejudged) = match load(dir) {
+    let (_lock, previous, rejudged) = match load(dir) {
         Ok(loaded) => loaded,
         Err(error) => return output::fail(exit::USAGE, format!("cannot judge: {error}")),
     };
@@ -50,11 +46,12 @@ pub fn judge(dir: &Path) -> u8 {
     if code == exit::OK { comparison_code } else { code }
 }
 
-/// Reads the previous `report.json`, if there is one, and judges the evidence.
-fn load(dir: &Path) -> Result<(Option<Vec<u8>>, RejudgedRun), EvidenceError> {
+/// Locks the run, reads its previous `report.json`, if there is one, and judges the evidence.
+fn load(dir: &Path) -> Result<(DirectoryLock, Option<Vec<u8>>, RejudgedRun), EvidenceError> {
+    let lock = DirectoryLock::acquire(dir)?;
     let path = dir.join(JSON_FILE);
     let previous = if path.is_file() { Some(SizeLimit::REPORT.read_bytes(&path)?) } else { None };
-    Ok((previous, RejudgedRun::load(dir)?))
+    Ok((lock, previous, RejudgedRun::load(dir)?))
 }
 
 /// Backs up a report that differs from the new one. Returns the explanation and an exit code.

@@ -9,6 +9,7 @@ use super::exit;
 use crate::drivers::Error;
 use crate::drivers::pipeline::{FinishedRun, progress};
 pub use crate::drivers::stderr::message;
+pub(super) use crate::drivers::stderr::printable;
 use crate::reports::RunDetails;
 use crate::reports::console::{self, Style};
 use crate::suite::Problem;
@@ -109,11 +110,6 @@ pub(super) fn format_list(heading: &str, entries: &[String]) -> String {
         lines.push(format!("  and {} more", entries.len() - MAX_LISTED));
     }
     lines.join("\n")
-}
-
-/// Replaces control characters other than newlines with spaces.
-pub(super) fn printable(text: &str) -> String {
-    text.replace(|c: char| c.is_control() && c != '\n', " ")
 }
 
 #[cfg(not(test))]

@@ -3,7 +3,7 @@
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Arg, ArgAction, ArgMatches, Args, Command};
 
 use super::arguments::one_or_more;
 use crate::containers::image::ImageChoice;
@@ -40,12 +40,20 @@ pub struct ExecutionArguments {
     quiet: bool,
 }
 
-#[derive(Debug, Args)]
-pub(super) struct Verbosity {
-    /// Print a line for every build, server, unit, phase and fault. `try` also prints the details
-    /// of every cell.
-    #[arg(long, conflicts_with = "quiet")]
-    pub(super) verbose: bool,
+/// Every subcommand with `--quiet` also has `--verbose`.
+pub(super) fn add_verbose_flag(command: Command) -> Command {
+    if command.get_arguments().all(|option| option.get_long() != Some("quiet")) {
+        return command;
+    }
+    let help = "Print a line for every build, server, unit, phase and fault. `try` also prints the \
+                details of every cell";
+    let flag = Arg::new("verbose").long("verbose").action(ArgAction::SetTrue);
+    command.arg(flag.conflicts_with("quiet").help(help))
+}
+
+pub(super) fn is_verbose(matches: &ArgMatches) -> bool {
+    let flag = matches.subcommand().map(|(_, options)| options.try_get_one::<bool>("verbose"));
+    matches!(flag, Some(Ok(Some(true))))
 }
 
 impl RunArguments {

@@ -121,7 +121,7 @@ impl TryArguments {
     fn to_test(&self, service_options: &ServiceOptions) -> Result<ServiceTest, OptionError> {
         let broker = service_options.broker_kind(self)?;
         let mut message = self.message.clone();
-        if message.is_none() && !service_options.has_samples() {
+        if message.is_none() && service_options.samples.is_none() {
             message =
                 prompt("Message template, with {event} for the id (default: {\"event_id\": …}):");
         }

@@ -18,7 +18,7 @@ pub(crate) mod vary;
 pub(crate) mod watch;
 
 use crate::checks::format_count;
-use crate::suite::Problem;
+use crate::suite::problem::{Problem, ProblemDetails};
 
 /// Why a driver has no result. `cli` chooses the exit code.
 #[derive(Debug)]
@@ -72,4 +72,10 @@ impl Error {
 fn render_problems(problems: &[Problem]) -> String {
     let messages: Vec<&str> = problems.iter().map(|problem| &*problem.rendered).collect();
     messages.join("\n")
+}
+
+/// The same problem, shown at the value of the option that the user typed.
+fn problem_in_option(problem: &Problem, option: &str, value: &str) -> Problem {
+    let details = ProblemDetails::new(problem.message.clone()).help(problem.help.to_string());
+    Problem::at(problem.rule, option, value, 0..value.len(), details)
 }

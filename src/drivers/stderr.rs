@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
+use super::pipeline::options::{ProgressOutput, RunOptions};
 use crate::env::round::PerRound;
 use crate::evidence::secrets::redact;
 use crate::suite::Problem;
@@ -12,6 +13,13 @@ static WARNINGS: PerRound<BTreeSet<String>> = PerRound::new(BTreeSet::new());
 /// Prints a message, with secrets redacted.
 pub fn message(text: &str) {
     let _ = writeln!(io::stderr().lock(), "{}", redact(text.trim_end_matches('\n')));
+}
+
+/// Prints a message, unless `--quiet` is set.
+pub(super) fn progress(options: &RunOptions, text: &str) {
+    if options.progress == ProgressOutput::Everything {
+        message(text);
+    }
 }
 
 /// For input that is checked again for each stage or round of a command.
@@ -29,4 +37,9 @@ pub(super) fn problems(problems: &[Problem]) {
             message(&problem.rendered);
         }
     }
+}
+
+/// Replaces control characters other than newlines with spaces.
+pub(crate) fn printable(text: &str) -> String {
+    text.replace(|c: char| c.is_control() && c != '\n', " ")
 }

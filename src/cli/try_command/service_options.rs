@@ -89,7 +89,7 @@ pub(crate) struct ServiceOptions {
     /// `pulsar-client consume` or the console consumer, one value per line, or objects with `key`,
     /// `headers` and `value`.
     #[arg(long, value_name = "FILE")]
-    samples: Option<PathBuf>,
+    pub(super) samples: Option<PathBuf>,
     /// Read the samples in this format, instead of detecting it.
     #[arg(long, value_name = "FORMAT", value_enum, requires = "samples")]
     samples_format: Option<Format>,
@@ -190,10 +190,6 @@ pub(crate) struct ServiceOptions {
 }
 
 impl ServiceOptions {
-    pub(super) fn has_samples(&self) -> bool {
-        self.samples.is_some()
-    }
-
     /// Without `--broker`, a cluster file or a Compose file decides.
     pub(crate) fn broker_kind(&self, arguments: &TryArguments) -> Result<BrokerKind, OptionError> {
         if let (None, Some(path)) = (&arguments.broker, &self.cluster) {

@@ -19,17 +19,16 @@ use self::target::Target;
 use super::pipeline::Pipeline;
 use super::pipeline::directory_lock::DirectoryLock;
 use super::pipeline::interrupt::unless_interrupted;
-use super::pipeline::options::{KnownDeviations, ProgressOutput, RunOptions};
+use super::pipeline::options::{KnownDeviations, RunOptions};
 use super::planning::defaults::Suites;
 use super::planning::selection::Selection;
 use super::planning::{RunnablePlan, worker_dirs};
-use super::{Error, stderr};
+use super::{Error, problem_in_option, stderr};
 use crate::evidence::hashing::sha256_of;
 use crate::plan::Cell;
 use crate::plan::fingerprint::ScenarioKey;
 use crate::suite::Problem;
 use crate::suite::pins::is_pin;
-use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
 use crate::workers::releases::WorkerBuildError;
 
@@ -113,7 +112,7 @@ impl Bisection<'_> {
         let _lock = DirectoryLock::create_and_acquire(&options.out)
             .map_err(|error| Error::Usage(format!("cannot use --out: {error}")))?;
         let versions = self.versions().await?;
-        self.note(&format!("bisecting {name}: {}", versions.join(", ")));
+        stderr::progress(options, &format!("bisecting {name}: {}", versions.join(", ")));
         let bad_results =
             self.measure_bad_end().await.map_err(|untested| untested.into_error("--bad", bad))?;
         let mut rates = FailureRates::new(&bad_results, versions.len(), self.limits);
@@ -145,7 +144,7 @@ impl Bisection<'_> {
                     break;
                 }
             };
-            self.note(&row(&versions[index], mark, &reason));
+            stderr::progress(options, &row(&versions[index], mark, &reason));
             search.record(index, mark);
             marks.insert(index, (mark, reason));
         }
@@ -329,7 +328,8 @@ impl Bisection<'_> {
         if runs.is_empty() {
             return Ok(());
         }
-        self.note(&format!("testing {} {version}", self.request.name));
+        let note = format!("testing {} {version}", self.request.name);
+        stderr::progress(&self.request.options, &note);
         let (selection, runnable) = self.plan_round(version, runs, results)?;
         let options = RunOptions {
             out: self.out_dir(version, results.rounds + 1),
@@ -364,12 +364,6 @@ impl Bisection<'_> {
         let suffix = if round == 1 { String::new() } else { format!("-round-{round}") };
         options.out.join(format!("{}-{label}{suffix}", name.replace('/', "-")))
     }
-
-    fn note(&self, text: &str) {
-        if self.request.options.progress == ProgressOutput::Everything {
-            stderr::message(text);
-        }
-    }
 }
 
 fn key_of(cell: &Cell) -> ScenarioKey {
@@ -382,8 +376,7 @@ fn attribute_to_option(option: &str, name: &str, version: &str, problems: &mut [
     for problem in problems {
         let is_about_end = problem.file == "--pin" && problem.rendered.contains(&quoted_pin);
         if is_about_end && problem.rule != Rule::DuplicateItem {
-            let words = ProblemDetails::new(problem.message.clone()).help(problem.help.to_string());
-            *problem = Problem::at(problem.rule, option, version, 0..version.len(), words);
+            *problem = problem_in_option(problem, option, version);
         }
     }
 }

@@ -8,7 +8,6 @@ pub(crate) mod suite;
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -20,7 +19,6 @@ use super::generated::{self, Workspace};
 use super::pipeline::stages::Staging;
 use super::pipeline::{FinishedRun, Pipeline};
 use super::planning::RunnablePlan;
-use super::run_command::RunCommand;
 use super::service::discovery::{Discovery, mark_first_runs};
 use super::{Error, planning, stderr};
 use crate::plan::{Plan, Request};
@@ -121,7 +119,7 @@ impl ChaosTest {
             service.save_samples().map_err(Error::Usage)?;
         }
         let request = Request { shard: self.shard.clone(), ..self.workspace.request() };
-        let command = self.run_command(&files, &request);
+        let command = self.workspace.run_command(&files, &request).into_words();
         Ok((planning::plan_files(&files, workers, request)?, command))
     }
 
@@ -142,16 +140,6 @@ impl ChaosTest {
             }
         }
         failed
-    }
-
-    fn run_command(&self, files: &[PathBuf], request: &Request) -> Vec<String> {
-        RunCommand::new(files, Some(self.workspace.workers.as_path()))
-            .option("--pin", &request.overrides)
-            .option("--filter", &request.filters)
-            .option("--shard", &request.shard)
-            .option("--repeat", (request.repeat.get() > 1).then_some(request.repeat))
-            .images(self.workspace.options.images)
-            .into_words()
     }
 }
 

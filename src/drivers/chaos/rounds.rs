@@ -85,8 +85,10 @@ impl FailedSeed<'_> {
         replays: &[CellReport],
         is_search_complete: bool,
     ) -> Result<String, ShrinkError> {
-        let file = self.test.workspace.dir.join(format!("shrunk-{}.yaml", self.file_stem()));
-        let command = self.test.run_command(&self.with_pins(file.clone()), &self.request());
+        let workspace = &self.test.workspace;
+        let file = workspace.dir.join(format!("shrunk-{}.yaml", self.file_stem()));
+        let files = [file.clone(), workspace.pins_file()];
+        let command = workspace.run_command(&files, &self.request()).into_words();
         let mut lines = vec![format!("{}: {}", self.cell.id, self.violation)];
         if *best == self.original {
             lines.push(format!("no scenario smaller than {} was found", describe(best)));
@@ -149,10 +151,10 @@ impl FailedSeed<'_> {
     ) -> Result<Vec<CellReport>, ShrinkError> {
         let workspace = &self.test.workspace;
         let out = workspace.dir.join("shrink").join(self.file_stem()).join(name);
-        let files = self.with_pins(out.with_extension("yaml"));
+        let files = [out.with_extension("yaml"), workspace.pins_file()];
         generated::write_file(&files[0], "chaos", suite)?;
         let request = Request { repeat, ..self.request() };
-        let command = self.test.run_command(&files, &request);
+        let command = workspace.run_command(&files, &request).into_words();
         let loaded = planning::load(&files, &workspace.workers);
         // Drops the warnings, which a candidate without a fault always gets.
         fail_on_errors(validate(&loaded)).map_err(ShrinkError::Invalid)?;
@@ -201,10 +203,6 @@ impl FailedSeed<'_> {
         self.test.suite.explicit(&[(self.seed().to_owned(), case)])
     }
 
-    fn with_pins(&self, suite: PathBuf) -> [PathBuf; 2] {
-        [suite, self.test.workspace.dir.join("pins.yaml")]
-    }
-
     /// Selects the client that failed, because `--workers` can name several.
     fn request(&self) -> Request {
         let filters = vec![format!("client({})", self.cell.client.library)];
@@ -212,9 +210,8 @@ impl FailedSeed<'_> {
     }
 
     fn note(&self, text: &str) {
-        if self.test.workspace.options.progress == ProgressOutput::Everything {
-            stderr::message(&format!("shrinking {} ({}): {text}", self.seed(), self.violation));
-        }
+        let line = format!("shrinking {} ({}): {text}", self.seed(), self.violation);
+        stderr::progress(&self.test.workspace.options, &line);
     }
 }
 

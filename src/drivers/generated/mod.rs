@@ -11,6 +11,7 @@ use std::{fs, io};
 use super::pipeline::directory_lock::DirectoryLock;
 use super::pipeline::options::RunOptions;
 use super::planning::cluster::ExistingCluster;
+use super::run_command::RunCommand;
 use super::{Error, stderr};
 use crate::env::checkout::embedded;
 use crate::evidence::hashing::sha256_of;
@@ -61,6 +62,20 @@ impl Workspace {
         let mut overrides = self.pins.clone();
         overrides.extend(self.cluster.as_ref().map(ExistingCluster::pin));
         Request { overrides, ..Request::default() }
+    }
+
+    pub(super) fn pins_file(&self) -> PathBuf {
+        self.dir.join("pins.yaml")
+    }
+
+    /// The command that runs these saved files.
+    pub(super) fn run_command(&self, files: &[PathBuf], request: &Request) -> RunCommand {
+        RunCommand::new(files, Some(self.workers.as_path()))
+            .option("--pin", &request.overrides)
+            .option("--filter", &request.filters)
+            .option("--shard", &request.shard)
+            .option("--repeat", (request.repeat.get() > 1).then_some(request.repeat))
+            .images(self.options.images)
     }
 }
 

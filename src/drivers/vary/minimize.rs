@@ -14,7 +14,6 @@ use crate::checks::format_count;
 
 /// The candidates of a round are limited so that about this many rounds fit into the time.
 const PLANNED_ROUNDS: u32 = 4;
-const MAX_CANDIDATES: usize = 40;
 /// Runs that take longer mostly wait, so more of them can share the machine.
 const LONG_RUN: Duration = Duration::from_secs(15);
 /// For provisioning a run, and perhaps for starting its worker.
@@ -78,7 +77,7 @@ impl Minimizer<'_> {
             }
             let waves = (time_left / PLANNED_ROUNDS).div_duration_f64(self.run_time + RUN_OVERHEAD);
             let fitting = (waves as usize).max(1) * self.parallel_runs();
-            shrinker.limit_candidates(fitting.min(MAX_CANDIDATES));
+            shrinker.limit_candidates(fitting);
             let candidates = shrinker.next_round();
             if candidates.is_empty() {
                 return true;

@@ -14,13 +14,12 @@ use crate::drivers::planning::generated::Planner;
 use crate::drivers::planning::pin::{self, broker_named};
 use crate::drivers::planning::worker_dirs::WorkerManifests;
 use crate::drivers::planning::{self, RunnablePlan};
-use crate::drivers::{Error, stderr};
+use crate::drivers::{Error, problem_in_option, stderr};
 use crate::names::{BrokerKind, Level};
 use crate::plan::{Cell, Request};
 use crate::spec::script::{Action, CAPABILITY, Script, Step};
 use crate::suite::manifest::{ClientManifest, WorkerManifest};
 use crate::suite::model::SubscriptionType;
-use crate::suite::problem::ProblemDetails;
 use crate::suite::version_range::{RangeCoverage, VersionRange};
 use crate::suite::{self, LoadedFiles, Problem, server_pin};
 
@@ -93,7 +92,7 @@ pub(super) fn resolve(
 
     // Planning one scenario checks the pins, and gives the versions that they select.
     let sample = sample_suite(&space);
-    let pins_file = fs::read_to_string(workspace.dir.join("pins.yaml"));
+    let pins_file = fs::read_to_string(workspace.pins_file());
     let pins_file = pins_file.as_deref().unwrap_or(generated::default_pins());
     let loaded = suite::load_texts(&[("chaos.yaml", sample.as_str()), ("pins.yaml", pins_file)]);
     let subject_plan = planning::plan_loaded(&loaded, dir, workspace.request())?;
@@ -271,9 +270,5 @@ fn side(
 
 /// The subject's plan was valid, so these problems come from the one pin that differs.
 fn attribute_to_against(against: &str, problems: &[Problem]) -> Vec<Problem> {
-    let relocate = |problem: &Problem| {
-        let details = ProblemDetails::new(problem.message.clone()).help(problem.help.to_string());
-        Problem::at(problem.rule, "--against", against, 0..against.len(), details)
-    };
-    problems.iter().map(relocate).collect()
+    problems.iter().map(|problem| problem_in_option(problem, "--against", against)).collect()
 }

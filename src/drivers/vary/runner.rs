@@ -150,7 +150,8 @@ impl<'a> Runner<'a> {
             Output::WithAnySymptom(name) if !run.symptoms.is_empty() => name,
             _ => return Some(run),
         };
-        let dir = self.rounds_dir().join(format!("{name}-{}", trial.version));
+        let rounds_dir = self.target.workspace.dir.join(ROUNDS_DIR);
+        let dir = rounds_dir.join(format!("{name}-{}", trial.version));
         if !dir.exists() {
             match self.save(&cell, trial, &dir) {
                 Ok(()) => run.dir = Some(dir),
@@ -171,10 +172,6 @@ impl<'a> Runner<'a> {
         let suite = case::suite(&[(id, case)]);
         generated::write_file(&file, "chaos", &suite).map_err(io::Error::other)?;
         cell.save(dir, command)
-    }
-
-    fn rounds_dir(&self) -> PathBuf {
-        self.target.workspace.dir.join(ROUNDS_DIR)
     }
 }
 

@@ -65,7 +65,7 @@ pub(super) fn select(
     shard: Shard,
 ) -> Result<Vec<ShippedScenario>, Vec<Problem>> {
     let workers = &target.workspace.workers;
-    let suites = Suites::load(&[target.pins_file()], Some(workers));
+    let suites = Suites::load(&[target.workspace.pins_file()], Some(workers));
     suites.validate()?;
     let plan_for = |version| {
         let side = target.side(version);

@@ -6,12 +6,11 @@ use std::path::{Path, PathBuf};
 use super::case::{self, Case};
 use super::results::Version;
 use crate::drivers::generated::Workspace;
-use crate::drivers::pipeline::options::ProgressOutput;
 use crate::drivers::planning::RunnablePlan;
 use crate::drivers::planning::generated::Planner;
 use crate::drivers::run_command::RunCommand;
 use crate::drivers::stderr;
-use crate::plan::Plan;
+use crate::plan::{Plan, Request};
 use crate::spec::script::Action;
 use crate::suite::Problem;
 
@@ -69,10 +68,6 @@ impl Target {
         self.reference.as_ref().filter(|_| version == Version::Reference).unwrap_or(&self.subject)
     }
 
-    pub(super) fn pins_file(&self) -> PathBuf {
-        self.workspace.dir.join("pins.yaml")
-    }
-
     /// The command for a case that is saved in `file`.
     pub(super) fn suite_command(
         &self,
@@ -81,7 +76,7 @@ impl Target {
         case: &Case,
         repeat: NonZeroU32,
     ) -> Vec<String> {
-        let mut paths = vec![file.to_owned(), self.pins_file()];
+        let mut paths = vec![file.to_owned(), self.workspace.pins_file()];
         if self.side(version).upgrade_for(case).is_some() {
             paths.push(self.workspace.dir.join(UPGRADE_FILE));
         }
@@ -95,22 +90,18 @@ impl Target {
         cell: &str,
         repeat: NonZeroU32,
     ) -> Vec<String> {
-        let command = self.run_command(version, &[self.pins_file()], repeat);
+        let command = self.run_command(version, &[self.workspace.pins_file()], repeat);
         // Repetitions add their number to the id.
         command.option("--filter", [format!("id({cell}*)")]).into_words()
     }
 
     fn run_command(&self, version: Version, paths: &[PathBuf], repeat: NonZeroU32) -> RunCommand {
-        RunCommand::new(paths, Some(self.workspace.workers.as_path()))
-            .option("--pin", &self.side(version).pins)
-            .option("--repeat", (repeat.get() > 1).then_some(repeat))
-            .images(self.workspace.options.images)
+        let overrides = self.side(version).pins.clone();
+        self.workspace.run_command(paths, &Request { overrides, repeat, ..Request::default() })
     }
 
     /// Prints progress, which can quote a client's error.
     pub(super) fn note(&self, text: &str) {
-        if self.workspace.options.progress == ProgressOutput::Everything {
-            stderr::message(&text.replace(|c: char| c.is_control() && c != '\n', " "));
-        }
+        stderr::progress(&self.workspace.options, &stderr::printable(text));
     }
 }
