@@ -85,7 +85,7 @@ pub(super) fn note_decision(context: &UnitContext, decision: &Decision) {
 
 /// The end of a process's stderr.
 pub(super) fn error_output(context: &UnitContext, worker: &LiveWorker) -> String {
-    let log = std::fs::read(context.stderr_path(&worker.process)).unwrap_or_default();
+    let log = log_lines::read_end(&context.stderr_path(&worker.process)).unwrap_or_default();
     let coloured = String::from_utf8_lossy(&log);
     let text = console::strip_ansi_codes(&coloured);
     log_lines::final_excerpt(&text).unwrap_or_else(|| worker.log_tail())
