@@ -7,6 +7,7 @@ pub(crate) mod client_setting;
 pub(crate) mod encoding;
 pub mod event_id;
 pub(crate) mod id_scope;
+pub(crate) mod identity;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod interaction;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]

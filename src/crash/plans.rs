@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::exchange::RoundTrip;
+use crate::names::identity::{CellId, Suffix};
 use crate::plan::{Cell, CrashPoint, FrameSide, Plan, Unit, UnitKind};
 use crate::spec::FaultSpec;
 use crate::spec::frame::{AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec};
@@ -59,7 +60,7 @@ pub fn plan_recording(plan: &Plan) -> Result<(Plan, SweepTarget), String> {
         fault: fault.id.clone(),
         worker: fault.worker.clone(),
         event,
-        recording: format!("{}+recording", subject.id),
+        recording: Suffix::Recording.after(&subject.id),
     };
     let mut recording = with_faults(subject, target.recording.clone(), Vec::new());
     recording.kind = UnitKind::Baseline;
@@ -196,8 +197,7 @@ fn id_suffix(point: &CrashPoint) -> String {
 
 /// Appends the suffix to the scenario in an id of the form `property/scenario@versions`.
 fn with_suffix(id: &str, suffix: &str) -> String {
-    match id.split_once('@') {
-        Some((scenario, versions)) => format!("{scenario}{suffix}@{versions}"),
-        None => format!("{id}{suffix}"),
-    }
+    let id = CellId::parse(id);
+    let scenario = format!("{}{suffix}", id.scenario);
+    CellId { scenario: &scenario, ..id }.to_string()
 }

@@ -1,44 +1,30 @@
-//! Names the second attempt of a unit, and makes a plan use it in place of the first.
+//! Makes a plan use the second attempt of a unit in place of the first.
 //!
-//! The fault-free runs of one workload and their controls form a family: their ids are equal up to
-//! the `@`. Each learns from the earlier ones, so the fault-free runs are only repeated together.
+//! The fault-free runs of one workload and their controls form a family. Each learns from the
+//! earlier ones, so the fault-free runs are only repeated together.
 
 #![cfg_attr(not(feature = "servers"), allow(dead_code))]
 
 use std::collections::BTreeSet;
 
 use super::{Plan, Unit};
-
-/// The ids of a family differ in their ends, so the tag goes before the versions.
-const TAG: &str = ".repeat@";
-/// Precedes a revision, in the id of a unit that runs again with newly discovered names.
-pub(crate) const NAMES_TAG: &str = "+names-";
-
-pub(crate) fn second_attempt_id(id: &str) -> String {
-    id.replacen('@', TAG, 1)
-}
-
-/// `None` unless the id is that of a second attempt.
-pub(crate) fn first_attempt_id(id: &str) -> Option<String> {
-    is_second_attempt(id).then(|| id.replacen(TAG, "@", 1))
-}
-
-pub(crate) fn is_second_attempt(id: &str) -> bool {
-    id.contains(TAG)
-}
+use crate::names::identity::UnitId;
 
 /// The id of the unit's last attempt among these, or else its own.
 pub(crate) fn last_attempt_id(id: &str, planned_ids: &[&str]) -> String {
+    let first_id = UnitId::parse(id);
+    let second_id = first_id.second_attempt();
     let attempts = planned_ids.iter().copied().filter_map(|planned| {
-        let (stem, revision) = planned.split_once(NAMES_TAG).unwrap_or((planned, "0"));
-        let rank = (revision.parse::<u32>().ok()?, is_second_attempt(stem));
-        (stem == id || stem == second_attempt_id(id)).then_some((rank, planned))
+        let mut attempt = UnitId::parse(planned);
+        let round = attempt.take_discovery_round();
+        let rank = (round, attempt.is_second_attempt());
+        (attempt == first_id || attempt == UnitId::parse(&second_id)).then_some((rank, planned))
     });
     attempts.max().map_or(id, |(_, planned)| planned).to_owned()
 }
 
 pub(crate) fn family_of(id: &str) -> &str {
-    id.split_once('@').map_or(id, |(family, _)| family)
+    UnitId::parse(id).family
 }
 
 impl Unit {
@@ -52,14 +38,18 @@ impl Plan {
     /// because a suite is always planned with first attempts. The first `finished` units have run.
     pub(crate) fn use_second_attempts(&mut self, finished: usize) {
         let references = self.units.iter().filter(|unit| unit.is_reference());
-        let replaced_ids = Vec::from_iter(references.filter_map(|unit| first_attempt_id(&unit.id)));
+        let replaced_ids =
+            Vec::from_iter(references.filter_map(|unit| UnitId::parse(&unit.id).first_attempt()));
         let replaced = BTreeSet::from_iter(replaced_ids.iter().map(|id| family_of(id)));
         move_to_second_families(&mut self.units[finished..], &replaced);
         let mut planned_ids = BTreeSet::new();
         self.units.retain(|unit| planned_ids.insert(unit.id.clone()));
 
         let latest_attempt = |id: &str| -> String {
-            planned_ids.get(&second_attempt_id(id)).cloned().unwrap_or_else(|| id.to_owned())
+            planned_ids
+                .get(&UnitId::parse(id).second_attempt())
+                .cloned()
+                .unwrap_or_else(|| id.to_owned())
         };
         for cell in &mut self.cells {
             let subject_id = latest_attempt(&cell.subject);
@@ -80,14 +70,15 @@ impl Plan {
 fn move_to_second_families(waiting: &mut [Unit], replaced: &BTreeSet<&str>) {
     let rename = |id: &mut String| {
         if replaced.contains(family_of(id)) {
-            *id = second_attempt_id(id);
+            *id = UnitId::parse(id).second_attempt();
         }
     };
     let compared = waiting.iter().filter(|unit| !unit.is_reference());
     let awaited_ids = BTreeSet::from_iter(compared.flat_map(Unit::predecessor_ids));
     for unit in waiting {
-        let serves_finished_subject =
-            unit.is_reference() && !is_second_attempt(&unit.id) && !awaited_ids.contains(&unit.id);
+        let serves_finished_subject = unit.is_reference()
+            && !UnitId::parse(&unit.id).is_second_attempt()
+            && !awaited_ids.contains(&unit.id);
         if serves_finished_subject {
             continue;
         }

@@ -16,6 +16,7 @@ use super::{
     reference, script, server_features,
 };
 use crate::evidence::hashing::sha256_of;
+use crate::names::identity::{Suffix, UnitId};
 use crate::names::{BrokerKind, Role};
 use crate::suite::control_spec::ControlSpec;
 use crate::suite::effective_scenario::EffectiveScenario;
@@ -244,7 +245,8 @@ impl PlanBuilder {
         let fixed = &scenario.fixed_parts;
         self.add_unit(subject_id, UnitKind::Subject, target, seed, variant.clone(), fixed);
         let RepeatSpec { runs, at_least, .. } = repeat?;
-        let others: Vec<String> = (2..=runs).map(|run| format!("{subject_id}+run-{run}")).collect();
+        let others: Vec<String> =
+            (2..=runs).map(|run| Suffix::Run(run.into()).after(subject_id)).collect();
         for id in &others {
             self.add_unit(id, UnitKind::Subject, target, seed, variant.clone(), fixed);
         }
@@ -261,7 +263,7 @@ impl PlanBuilder {
     ) -> String {
         let target = &resolved.target;
         let spec = scenario.spec;
-        let suffix = format!("~{}{repetition_suffix}", control.id);
+        let suffix = Suffix::Control(&control.id).to_string() + repetition_suffix;
         let kind = UnitKind::Control(control.id.clone());
         if spec.workload.script.is_some() {
             let target = &target.without_upgrades();
@@ -389,8 +391,9 @@ fn baseline_id(spec: &Scenario, target: &UnitTarget, topology: &Topology) -> Str
     if topology.nodes > 1 {
         suffix = format!("{suffix}+{}-nodes", topology.nodes);
     }
-    let name = if spec.workload.script.is_some() { "script-baseline" } else { "baseline" };
-    format!("{name}@{}{suffix}", target.unit_id_part())
+    let name =
+        if spec.workload.script.is_some() { "script-baseline" } else { UnitId::BASELINE_FAMILY };
+    UnitId::new(name, &(target.unit_id_part() + &suffix)).to_string()
 }
 
 fn settings_hash(settings: &BTreeMap<String, String>) -> String {
@@ -400,6 +403,6 @@ fn settings_hash(settings: &BTreeMap<String, String>) -> String {
 
 /// `property.scenario@kafka-4.3.1+rdkafka`. It has no slash, because unit ids are file names.
 fn base_unit_id(scenario: &LoadedScenario<'_>, target: &UnitTarget) -> String {
-    let property = &scenario.suite.property.value;
-    format!("{property}.{}@{}", scenario.spec.id.value, target.unit_id_part())
+    let family = format!("{}.{}", scenario.suite.property.value, scenario.spec.id.value);
+    UnitId::new(&family, &target.unit_id_part()).to_string()
 }

@@ -9,6 +9,7 @@ use super::request::{PinSet, Request, SubjectMode};
 use super::selection::Selection;
 use super::unit::{FixedParts, UnitTarget};
 use super::{Cell, ClientPin, KnownIssue};
+use crate::names::identity::{CellId, Suffix};
 use crate::names::{BrokerKind, Role, ServerKind, serialized_name};
 use crate::spec::FaultSpec;
 use crate::spec::script::Action;
@@ -168,7 +169,7 @@ fn client_candidates<'a>(
         };
         for control in subject_controls {
             for repetition in 1..=selection.repetitions {
-                let suffix = if repetition == 1 { String::new() } else { format!("#{repetition}") };
+                let suffix = Suffix::Repetition(repetition).to_string();
                 candidates.push(Candidate {
                     scenario,
                     client,
@@ -288,11 +289,13 @@ fn cell_without_units(
     let mut control_suffix = String::new();
     if let Some(control) = control {
         variant = variant.with_overrides(&control.change);
-        control_suffix = format!("~{}", control.id);
+        control_suffix = Suffix::Control(&control.id).to_string();
     }
+    let suffixes = control_suffix + repetition_suffix;
+    let versions = target.cell_id_part();
     let dead_letter = variant.workers.values().find_map(|worker| worker.dead_letter.as_ref());
     Cell {
-        id: format!("{}@{}{control_suffix}{repetition_suffix}", scenario.id, target.cell_id_part()),
+        id: CellId { scenario: &scenario.id, target: &versions, variant: &suffixes }.to_string(),
         scenario: scenario.id.clone(),
         title: spec.title.clone(),
         about: spec.about.trim().to_owned(),

@@ -7,6 +7,7 @@ use serde_json::json;
 use super::{LeaseKind, Plan, Unit, UnitKind};
 use crate::evidence::hashing::sha256_of;
 use crate::names::BrokerKind;
+use crate::names::identity::{Suffix, UnitId};
 use crate::spec::FaultSpec;
 use crate::spec::chaos::{ChaosSpec, Environment, Step, StepFrame, StepKind};
 use crate::spec::cut::ServerRole;
@@ -146,7 +147,7 @@ fn replace_control(
             spec.burst.clone_from(&burst_id);
         });
     }
-    *unit_id = add_small_unit(small_units, control, &format!("~{control_id}"));
+    *unit_id = add_small_unit(small_units, control, &Suffix::Control(control_id).to_string());
 }
 
 /// Returns the unit's id, which is a hash of its content, so that cells share equal units.
@@ -156,7 +157,9 @@ fn add_small_unit(
     suffix: &str,
 ) -> String {
     let hash = sha256_of(json!(unit).to_string().as_bytes());
-    unit.id = format!("small-{}@{}-{}{suffix}", &hash[..12], unit.broker, unit.server.pin);
+    let family = format!("small-{}", &hash[..12]);
+    let target = format!("{}-{}", unit.broker, unit.server.pin);
+    unit.id = UnitId::new(&family, &target).to_string() + suffix;
     small_units.entry(unit.id.clone()).or_insert(unit).id.clone()
 }
 

@@ -9,6 +9,7 @@ use super::external::timers::as_written;
 use super::official::OfficialSet;
 use super::{Plan, Unit, UnitKind};
 use crate::evidence::hashing::sha256_of;
+use crate::names::identity::{CellId, Suffix};
 
 /// A scenario, or one of its controls, with the client libraries that run it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,30 +21,19 @@ pub(crate) struct ScenarioKey {
 }
 
 impl ScenarioKey {
-    /// The key of a cell's subject. Reports have the producer and the control only in the cell id:
-    /// `scenario@server+client[+by-library-version][~control][#repetition]`.
+    /// The key of a cell's subject. Reports have the producer and the control only in the cell id.
     pub(crate) fn from_cell_id(cell_id: &str, broker: &str, client: &str) -> Self {
-        let cell_id = cell_id.split_once('#').map_or(cell_id, |(id, _repetition)| id);
-        let (scenario, rest) = cell_id.split_once('@').unwrap_or((cell_id, ""));
-        let (target, control) = rest.split_at(rest.find('~').unwrap_or(rest.len()));
-        let producer = target.split_once("+by-").and_then(|(_, pin)| library_of_pin(pin));
+        let id = CellId::parse(cell_id).first_repetition();
         Self {
-            name: format!("{scenario}@{broker}{control}"),
+            name: CellId { target: broker, ..id }.to_string(),
             client: client.to_owned(),
-            producer: producer.unwrap_or(client).to_owned(),
+            producer: id.producer().unwrap_or(client).to_owned(),
         }
     }
 
     pub(crate) fn for_control(&self, id: &str) -> Self {
-        Self { name: format!("{}~{id}", self.name), ..self.clone() }
+        Self { name: Suffix::Control(id).after(&self.name), ..self.clone() }
     }
-}
-
-/// The library in `franz-go-1.22.4`: the text before the first dash that a digit follows.
-fn library_of_pin(pin: &str) -> Option<&str> {
-    let starts_version = |dash: &usize| pin[dash + 1..].starts_with(|c: char| c.is_ascii_digit());
-    let dash = pin.match_indices('-').map(|(index, _)| index).find(starts_version)?;
-    Some(&pin[..dash])
 }
 
 /// The fingerprints of a run's scenarios and controls.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::conformance::ConformanceProfile;
 use super::fingerprint::ScenarioKey;
+use crate::names::identity::CellId;
 use crate::names::{BrokerKind, Level};
 
 /// The set of each report revision, oldest first. Never edit a released set: saved reports
@@ -95,16 +96,18 @@ impl OfficialSet {
     /// The scenarios of a level on a broker, as `property/scenario@broker`.
     pub(crate) fn scenarios(&self, level: Level, broker: BrokerKind) -> Vec<&'static str> {
         let level = level.to_string();
-        let suffix = format!("@{broker}");
+        let broker = broker.to_string();
+        let is_subject = |id: CellId<'_>| id.target == broker && id.control().is_none();
         let of_level = self.entries.iter().filter(|(_, entry)| entry.level == level);
-        of_level.map(|(name, _)| *name).filter(|name| name.ends_with(&suffix)).collect()
+        of_level.map(|(name, _)| *name).filter(|name| is_subject(CellId::parse(name))).collect()
     }
 
     /// The controls of a scenario.
     pub(crate) fn controls(&self, scenario: &ScenarioKey) -> Vec<ScenarioKey> {
-        let prefix = format!("{}~", scenario.name);
-        let ids = self.entries.keys().filter_map(|name| name.strip_prefix(&prefix));
-        ids.map(|id| scenario.for_control(id)).collect()
+        let subject = CellId::parse(&scenario.name);
+        let ids = self.entries.keys().map(|name| CellId::parse(name));
+        let variants = ids.filter(|id| CellId { variant: "", ..*id } == subject);
+        variants.filter_map(CellId::control).map(|id| scenario.for_control(id)).collect()
     }
 }
 

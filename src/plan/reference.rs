@@ -14,6 +14,7 @@ use crate::checks::{CheckSpec, PinSubject};
 use crate::evidence::hashing::sha256_of;
 use crate::evidence::store::history_path;
 use crate::names::Role;
+use crate::names::identity::{ReferenceKind, Suffix, UnitId};
 use crate::spec::FaultSpec;
 use crate::spec::admin::AdminAction;
 use crate::suite::handler::EventSelector;
@@ -22,23 +23,18 @@ use crate::suite::workload::PublishAttribute;
 
 /// The history of a workload with at least this many events is compressed.
 const COMPRESS_FROM_EVENTS: u32 = 10_000;
-const ID_PREFIX: &str = "reference-";
-/// For two runs without a burst: those of a large volume and, up to 0.3.0, of any workload.
-const PAIR_PREFIX: &str = "fault-free-";
-const SECOND_RUN_SUFFIX: &str = "+again";
-const BURST_SUFFIX: &str = "+burst";
 
 impl Cell {
     /// The ids of its fault-free units.
     pub(crate) fn baseline_ids(&self) -> impl Iterator<Item = String> + Clone + use<> {
-        let burst = self.burst_id();
-        let is_pair = burst.is_some() || self.baseline.starts_with(PAIR_PREFIX);
-        let second = is_pair.then(|| self.baseline.clone() + SECOND_RUN_SUFFIX);
-        std::iter::once(self.baseline.clone()).chain(second).chain(burst)
+        let is_pair = UnitId::parse(&self.baseline).reference_kind().is_some();
+        let second = is_pair.then(|| Suffix::SecondRun.after(&self.baseline));
+        std::iter::once(self.baseline.clone()).chain(second).chain(self.burst_id())
     }
 
     pub(crate) fn burst_id(&self) -> Option<String> {
-        self.baseline.starts_with(ID_PREFIX).then(|| self.baseline.clone() + BURST_SUFFIX)
+        let kind = UnitId::parse(&self.baseline).reference_kind()?;
+        (kind == ReferenceKind::PairAndBurst).then(|| Suffix::Burst(1).after(&self.baseline))
     }
 }
 
@@ -207,7 +203,7 @@ impl References {
         let state = control.state_check()?;
         let event = state.withheld?;
         let reference = &self.serial[0];
-        let id = format!("{}~without-{event}", reference.id);
+        let id = Suffix::Control(&format!("without-{event}")).after(&reference.id);
         let mut unit = Unit { id, kind: control.kind.clone(), records: None, ..reference.clone() };
         unit.update_state_check(|spec| {
             *spec = StateSpec {
@@ -226,13 +222,13 @@ fn ids_of(units: &[Unit]) -> Vec<String> {
 }
 
 fn with_second_run(first: Unit) -> [Unit; 2] {
-    let mut second = Unit { id: first.id.clone() + SECOND_RUN_SUFFIX, seed: 2, ..first.clone() };
+    let mut second = Unit { id: Suffix::SecondRun.after(&first.id), seed: 2, ..first.clone() };
     second.update_state_check(|spec| spec.references = vec![first.id.clone()]);
     [first, second]
 }
 
 fn burst_unit(serial: &Unit, reference_ids: &[String]) -> Unit {
-    let mut unit = Unit { id: serial.id.clone() + BURST_SUFFIX, seed: 3, ..serial.clone() };
+    let mut unit = Unit { id: Suffix::Burst(1).after(&serial.id), seed: 3, ..serial.clone() };
     unit.update_state_check(|spec| {
         spec.is_serial = false;
         spec.references = reference_ids.to_vec();
@@ -315,9 +311,8 @@ fn reference_unit(subject: &Unit, baseline_id: &str) -> Option<Unit> {
         content = json!([content, "unrecorded"]);
     }
     let hash = sha256_of(content.to_string().as_bytes());
-    let target = baseline_id.split_once('@').map_or("", |(_, target)| target);
-    let prefix = if unit.is_scaled() { PAIR_PREFIX } else { ID_PREFIX };
-    let id = format!("{prefix}{}@{target}", &hash[..8]);
+    let kind = if unit.is_scaled() { ReferenceKind::Pair } else { ReferenceKind::PairAndBurst };
+    let id = UnitId::parse(baseline_id).in_family(&kind.family(&hash[..8]));
     Some(Unit { id, kind: UnitKind::Baseline, seed: 1, ..unit })
 }
 

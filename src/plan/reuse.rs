@@ -3,6 +3,7 @@
 
 use super::attempts::family_of;
 use super::{Plan, Unit};
+use crate::names::identity::UnitId;
 
 impl Unit {
     /// Whether this first fault-free run is `planned`, apart from the error topics.
@@ -50,7 +51,7 @@ impl Plan {
         let earlier_family = family_of(earlier_id);
         let rename = |id: &mut String| {
             if family_of(id) == planned_family {
-                *id = id.replacen(planned_family, earlier_family, 1);
+                *id = UnitId::parse(id).in_family(earlier_family);
             }
         };
         for cell in &mut self.cells {
@@ -65,7 +66,7 @@ impl Plan {
             });
             // A witness run, a further burst or a second attempt is a copy of an earlier run, but
             // may meet an error.
-            if unit.id.starts_with(earlier_family) {
+            if UnitId::parse(&unit.id).descends_from(earlier_family) {
                 unit.copy_error_topics(planned);
             }
         }

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use sha2::{Digest, Sha256};
 
+use crate::names::identity::{CellId, ScenarioId};
 use crate::suite::problem::{Problem, ProblemDetails};
 use crate::suite::rule::Rule;
 
@@ -43,8 +44,7 @@ impl Shard {
     /// Depends only on the cell's id, so that a new scenario moves no other cell to another shard.
     pub(crate) fn contains(self, cell_id: &str) -> bool {
         // A hash would spread a few seeds unevenly and leave some shards empty.
-        let seed = cell_id.strip_prefix("chaos/seed-").and_then(|rest| rest.split_once('@'));
-        if let Some(seed) = seed.and_then(|(seed, _)| seed.parse::<u64>().ok()) {
+        if let Some(seed) = ScenarioId::parse(CellId::parse(cell_id).scenario).chaos_seed() {
             return seed % self.count == self.index % self.count;
         }
         let digest = Sha256::digest(cell_id);

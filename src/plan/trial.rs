@@ -5,42 +5,27 @@
 use std::collections::BTreeSet;
 
 use super::{Cell, Plan};
+pub(crate) use crate::names::identity::Trial;
+use crate::names::identity::{CellId, ScenarioId, TRY_PROPERTY, UnitId};
 
-const PROPERTY: &str = "try";
 /// The scenario that shows whether a version works at all.
 pub(crate) const FAULT_FREE: &str = "fault-free";
-
-/// One run of a scenario on one version.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Trial {
-    New,
-    NewAgain,
-    Old,
-    OldAgain,
-}
-
-impl Trial {
-    fn tag(self) -> &'static str {
-        match self {
-            Self::New => PROPERTY,
-            Self::NewAgain => "again",
-            Self::Old => "old",
-            Self::OldAgain => "old-again",
-        }
-    }
-}
 
 impl Cell {
     /// The name of its scenario, which all of its trials share.
     pub(crate) fn name(&self) -> &str {
-        self.scenario.split_once('/').map_or(&self.scenario, |(_, name)| name)
+        ScenarioId::parse(&self.scenario).name
+    }
+
+    pub(crate) fn move_to_scenario(&mut self, scenario: String) {
+        self.id = CellId { scenario: &scenario, ..CellId::parse(&self.id) }.to_string();
+        self.scenario = scenario;
     }
 
     /// Every cell of an ordinary run is `New`.
     pub(crate) fn trial(&self) -> Trial {
-        let tag = self.scenario.split('/').next().filter(|_| self.property == PROPERTY);
-        let mut others = [Trial::NewAgain, Trial::Old, Trial::OldAgain].into_iter();
-        others.find(|trial| Some(trial.tag()) == tag).unwrap_or(Trial::New)
+        let trial = ScenarioId::parse(&self.scenario).trial();
+        trial.filter(|_| self.property == TRY_PROPERTY).unwrap_or(Trial::New)
     }
 }
 
@@ -59,19 +44,14 @@ impl Plan {
 
     /// The same cells as another trial, with new ids for their renewed units.
     pub(crate) fn into_trial(mut self, trial: Trial, renewed: Renewed) -> Self {
-        let tag = trial.tag();
         let subjects = BTreeSet::from_iter(self.cells.iter().map(|cell| cell.subject.clone()));
-        // The ids of related units differ in their ends, so the tag goes before the versions.
         let rename = |id: &mut String| {
             if renewed == Renewed::AllUnits || subjects.contains(id.as_str()) {
-                *id = id.replacen('@', &format!(".{tag}@"), 1);
+                *id = UnitId::parse(id).in_trial(trial);
             }
         };
         for cell in &mut self.cells {
-            let (_, versions) = cell.id.split_once('@').unwrap_or_default();
-            let scenario = format!("{tag}/{}", cell.name());
-            cell.id = format!("{scenario}@{versions}");
-            cell.scenario = scenario;
+            cell.move_to_scenario(trial.scenario_id(cell.name()));
             let controls = cell.controls.iter_mut().map(|control| &mut control.unit);
             controls.chain([&mut cell.subject, &mut cell.baseline]).for_each(&rename);
         }

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::markdown;
 use super::text::escape_line;
+use crate::names::identity::CellId;
 use crate::names::{Outcome, serialized_name};
 use crate::verdict::client_behaviour::ClientBehaviour;
 
@@ -55,7 +56,7 @@ impl ComparisonRow {
 
     /// The cell id without the scenario: the pins and the repetition.
     fn id_suffix(&self) -> &str {
-        self.cell.split_once('@').map_or(self.cell.as_str(), |(_, suffix)| suffix)
+        CellId::without_scenario(&self.cell)
     }
 }
 

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use self::coverage::Coverage;
 use super::{markdown, text};
+use crate::names::identity::CellId;
 use crate::names::{Level, Outcome, serialized_name};
 use crate::plan::external;
 use crate::plan::fingerprint::Fingerprints;
@@ -286,7 +287,7 @@ impl LevelReport {
             ("unsupported", self.unsupported.keys().collect()),
         ] {
             for id in cell_ids {
-                let scenario = id.split('@').next().unwrap_or(id);
+                let scenario = CellId::parse(id).scenario;
                 scenarios.entry(scenario).or_default().insert(outcome);
             }
         }

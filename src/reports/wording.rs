@@ -9,6 +9,7 @@ pub(super) use self::next_step::{next_step_for_cause, next_step_for_cell};
 use super::text::{self, escape_line, escape_short};
 use super::{control_kinds, long_runs, notices};
 use crate::checks::{Finding, FindingResult, source_label};
+use crate::names::identity::CellId;
 use crate::names::{Cause, Outcome};
 use crate::verdict::notes::{NearestFault, NotesByCell};
 use crate::verdict::{
@@ -441,9 +442,7 @@ pub fn finding_lines(finding: &Finding) -> [String; 4] {
 
 /// The part of a cell id that names a control or repetition, such as `~no-inbox` or `#2`, if any.
 pub fn variant_suffix(cell_id: &str) -> &str {
-    // The scenario name, before the `@`, can contain these characters too.
-    let versions = cell_id.rsplit_once('@').map_or("", |(_, versions)| versions);
-    versions.find(['~', '#']).map_or("", |start| &versions[start..])
+    CellId::parse(cell_id).variant
 }
 
 /// `12.3 s`.

@@ -17,6 +17,7 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::store::find_history;
 use crate::names::Role;
+use crate::names::identity::UnitId;
 use crate::plan::external::cluster_file_of;
 use crate::plan::{LeaseKind, Unit, UnitKind};
 use crate::suite::program::ProgramSpec;
@@ -217,7 +218,10 @@ impl Admission {
         }
         // Controls and baselines go first, so that an interrupted schedule can still be judged.
         if unit.chaos().is_some() && unit.kind == UnitKind::Subject {
-            let goes_first = |id: &String| id.contains('~') || id.starts_with("baseline@");
+            let goes_first = |id: &String| {
+                let id = UnitId::parse(id);
+                id.is_control() || id.family == UnitId::BASELINE_FAMILY
+            };
             let _ = self.pending.subscribe().wait_for(|ids| !ids.iter().any(goes_first)).await;
         }
     }

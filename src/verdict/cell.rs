@@ -16,8 +16,8 @@ use super::{
 use crate::checks::{Finding, format_count};
 use crate::evidence::History;
 use crate::evidence::event::{AttestedComponent, Event};
+use crate::names::identity::UnitId;
 use crate::names::{Cause, EvidenceSource, Outcome, ServerKind};
-use crate::plan::attempts::first_attempt_id;
 use crate::plan::{Cell, ClientPin, Expectation};
 
 /// The longest event list in the report of a cell with a large workload.
@@ -379,7 +379,7 @@ fn history_refs(cell: &Cell, failed: Option<&String>, run: &RunRecord) -> Vec<Hi
     }
     let control_ids = cell.controls.iter().map(|control| &control.unit);
     let unit_ids = cell.subject_ids().chain(control_ids).cloned().chain(cell.baseline_ids());
-    let first_attempts = unit_ids.clone().filter_map(|id| first_attempt_id(&id));
+    let first_attempts = unit_ids.clone().filter_map(|id| UnitId::parse(&id).first_attempt());
     let unit_ids = failed.cloned().into_iter().chain(unit_ids.filter(|id| Some(id) != failed));
     let references = unit_ids.chain(first_attempts).filter_map(|unit| {
         let unit_run = run.units.get(&unit)?;

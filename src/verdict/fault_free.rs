@@ -14,6 +14,7 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::decision::{Decision, Stall};
 use crate::names::event_id::event_id;
+use crate::names::identity::UnitId;
 use crate::names::{Cause, Outcome};
 use crate::plan::{Cell, Plan, Unit};
 
@@ -22,7 +23,10 @@ pub(super) fn failed_run<'a>(
     cell: &Cell,
     units: &'a JudgedUnits<'_>,
 ) -> Option<(&'a JudgedUnit<'a>, String)> {
-    let burst_id = cell.burst_id().filter(|_| cell.unsupported.is_none())?;
+    if cell.burst_id().is_none() || cell.unsupported.is_some() {
+        return None;
+    }
+    let baseline = UnitId::parse(&cell.baseline);
     let mut ids = Vec::from_iter(cell.baseline_ids());
     // The control of a long workload has short runs of its own, in which every event is alone.
     let controls = cell.controls.iter().filter_map(|control| units.get(control.unit.as_str()));
@@ -31,7 +35,7 @@ pub(super) fn failed_run<'a>(
     let subject = Repetitions::new(cell, units).representative();
     if subject.is_some_and(|subject| subject.failed_findings().next().is_some()) {
         // A redelivery is a fault of its own, for example after a timeout on a busy machine.
-        let repeats = units.iter().filter(|(id, _)| id.starts_with(&burst_id));
+        let repeats = units.iter().filter(|(id, _)| UnitId::parse(id).is_burst_of(&baseline));
         let undisturbed = repeats.filter(|(_, run)| !run.details.is_redelivered);
         ids.extend(undisturbed.map(|(id, _)| (*id).to_owned()));
     }

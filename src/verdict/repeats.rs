@@ -12,7 +12,8 @@ use crate::checks::{AlwaysOn, FindingResult};
 use crate::evidence::event::{Event, STORE_COMMAND_PLACE, SettleStep};
 use crate::evidence::source::HistorySource;
 use crate::names::Cause;
-use crate::plan::attempts::{family_of, is_second_attempt};
+use crate::names::identity::UnitId;
+use crate::plan::attempts::family_of;
 use crate::plan::{Cell, Plan, Unit};
 
 /// The ids of the spoiled units of these cells, and of the units that depend on those.
@@ -36,7 +37,7 @@ pub(crate) fn units_to_repeat(
         });
         let mut needed_ids = Vec::from_iter(dependent.map(|unit| unit.id.clone()));
         needed_ids.extend(spoiled.iter().map(|unit| unit.id.clone()));
-        if !needed_ids.iter().any(|id| is_second_attempt(id)) {
+        if !needed_ids.iter().any(|id| UnitId::parse(id).is_second_attempt()) {
             repeated_ids.extend(needed_ids);
         }
     }

@@ -12,7 +12,8 @@ use source::{SourceFile, project_files};
 
 type Rule = fn(&SourceFile) -> Violations;
 
-const RULES: [Rule; 7] = [
+const RULES: [Rule; 8] = [
+    rules::opaque_ids,
     rules::purity,
     rules::confined_libraries,
     rules::module_comment,
@@ -121,6 +122,14 @@ fn a_library_outside_its_module_is_reported() {
     let yaml_import = "use serde_saphyr::Spanned;";
     assert_eq!(check("src/workers/manifest.rs", yaml_import), [""; 0]);
     assert_eq!(check("src/workers/spawn.rs", yaml_import).len(), 1);
+}
+
+#[test]
+fn an_id_that_is_taken_apart_is_reported() {
+    let count = |text| apply(rules::opaque_ids, "src/x.rs", text).len();
+    assert_eq!(count("fn f() { cell.id.split_once('@') }"), 1);
+    assert_eq!(count("fn f() { unit_id.contains('~') }"), 1);
+    assert_eq!(count("fn f() { CellId::parse(&cell.id).scenario.len() }"), 0);
 }
 
 #[test]

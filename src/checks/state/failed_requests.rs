@@ -17,6 +17,7 @@ use crate::evidence::event::{CommittedWrite, Event, Process};
 use crate::evidence::hashing::sha256_of;
 use crate::evidence::source::HistorySource;
 use crate::names::event_id::{event_id, ordinal_of};
+use crate::names::identity::Suffix;
 use crate::names::setting_names::SettingNames;
 
 /// Each request whose outcome is open doubles the number of fault-free runs.
@@ -114,7 +115,7 @@ impl StateSpec {
         if list.len() > MAX_LIST_CHARS {
             list = sha256_of(list.as_bytes())[..MAX_LIST_CHARS].to_owned();
         }
-        Some(ids.map(|id| format!("{id}+unsent-{list}")))
+        Some(ids.map(|id| Suffix::Unsent(&list).after(&id)))
     }
 
     /// The events that the judged rows belong to.

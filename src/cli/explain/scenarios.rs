@@ -1,17 +1,18 @@
 //! Explains the scenarios of `try` and of suites.
 
 use crate::drivers::service::glossary;
+use crate::names::identity::{CellId, ScenarioId, TRY_PROPERTY};
 use crate::reports::text::escape_line;
 use crate::suite::{self, LoadedFiles};
 
 /// Reports show a scenario as a cell id, which ends with its servers and its client.
 fn without_cell_suffix(name: &str) -> &str {
-    name.split_once('@').map_or(name, |(scenario, _)| scenario)
+    CellId::parse(name).scenario
 }
 
 pub(super) fn of_service(name: &str) -> Option<String> {
     let lower = without_cell_suffix(name).to_lowercase();
-    let name = lower.strip_prefix("try/").unwrap_or(&lower);
+    let name = ScenarioId::parse(&lower).name_in(TRY_PROPERTY).unwrap_or(&lower);
     if !name.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c)) {
         return None;
     }

@@ -12,7 +12,7 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 
 use self::rates::FailureRates;
-use self::results::{RunsByScenario, VersionResults, first_sample, split_repetition};
+use self::results::{RunsByScenario, VersionResults, first_sample};
 use self::search::{Mark, Search, release_numbers, versions_between};
 use self::statistics::RunLimits;
 use self::target::Target;
@@ -25,6 +25,7 @@ use super::planning::selection::Selection;
 use super::planning::{RunnablePlan, worker_dirs};
 use super::{Error, problem_in_option, stderr};
 use crate::evidence::hashing::sha256_of;
+use crate::names::identity::{CellId, Suffix};
 use crate::plan::Cell;
 use crate::plan::fingerprint::ScenarioKey;
 use crate::suite::Problem;
@@ -298,11 +299,9 @@ impl Bisection<'_> {
             let key = key_of(cell);
             let Some(count) = runs.get(&key) else { continue };
             let done = earlier.last_repetition(&key);
-            let (first_id, _) = split_repetition(&cell.id);
-            cell_ids.extend((done + 1..=done + count).map(|number| match number {
-                1 => first_id.to_owned(),
-                _ => format!("{first_id}#{number}"),
-            }));
+            let first_id = CellId::parse(&cell.id).first_repetition().to_string();
+            let repetitions = (done + 1..=done + count).map(Suffix::Repetition);
+            cell_ids.extend(repetitions.map(|suffix| suffix.after(&first_id)));
             filters.insert(format!("id({first_id}*)"));
             repeat = repeat.max(done + count);
         }

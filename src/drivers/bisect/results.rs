@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::search::Mark;
 use super::statistics::{RunCounts, RunLimits};
 use crate::names::Outcome;
+use crate::names::identity::CellId;
 use crate::plan::fingerprint::ScenarioKey;
 use crate::verdict::CellReport;
 
@@ -30,12 +31,6 @@ pub(super) struct VersionResults {
     pub(super) rounds: u32,
 }
 
-/// The id of a cell's first repetition, and the number of this one.
-pub(super) fn split_repetition(cell_id: &str) -> (&str, u32) {
-    let (first_id, number) = cell_id.split_once('#').unwrap_or((cell_id, ""));
-    (first_id, number.parse().unwrap_or(1))
-}
-
 /// The first round at the bad end.
 pub(super) fn first_sample(selected: BTreeSet<ScenarioKey>, limits: RunLimits) -> RunsByScenario {
     let runs = if selected.len() <= SMALL_SELECTION { SHORT_SAMPLE } else { 1 };
@@ -48,7 +43,7 @@ impl VersionResults {
         for cell in cells {
             let key =
                 ScenarioKey::from_cell_id(&cell.id, &cell.broker.to_string(), &cell.client.library);
-            let (_, repetition) = split_repetition(&cell.id);
+            let repetition = CellId::parse(&cell.id).repetition();
             self.add_run(key, repetition, (cell.outcome, format!("{}: {}", cell.id, cell.reason)));
         }
     }
@@ -221,7 +216,5 @@ pub(super) mod tests {
         results.add_run(key("a"), 2, (Outcome::Fail, String::new()));
         results.add_run(key("a"), 2, (Outcome::Pass, String::new()));
         assert_eq!(results.counts(&key("a")), RunCounts { failed: 1, passed: 1 });
-        assert_eq!(split_repetition("a/b@kafka-4#12"), ("a/b@kafka-4", 12));
-        assert_eq!(split_repetition("a/b@kafka-4"), ("a/b@kafka-4", 1));
     }
 }

@@ -14,6 +14,7 @@ use crate::drivers::pipeline::options::{ProgressOutput, RunOptions};
 use crate::drivers::pipeline::{Pipeline, interrupt};
 use crate::drivers::{generated, planning, render_problems, stderr};
 use crate::names::event_id::ordinal_of;
+use crate::names::identity::ScenarioId;
 use crate::names::{Cause, Outcome};
 use crate::plan::Request;
 use crate::suite::problem::fail_on_errors;
@@ -118,7 +119,7 @@ impl FailedSeed<'_> {
         let name = format!("{round}-candidates");
         let cells = self.run_suite(&name, &suite, NonZeroU32::MIN, limit).await?;
         let failures = cases.into_iter().filter_map(|(id, case)| {
-            let cell = cells.iter().find(|cell| cell.scenario.ends_with(&id))?;
+            let cell = cells.iter().find(|cell| ScenarioId::parse(&cell.scenario).name == id)?;
             Some(Failure { case: case.clone(), affected: self.violation.events_in(cell)? })
         });
         Ok(failures.collect())
@@ -189,7 +190,7 @@ impl FailedSeed<'_> {
 
     /// The scenario's id, such as `seed-7`.
     fn seed(&self) -> &str {
-        self.cell.scenario.trim_start_matches("chaos/")
+        ScenarioId::parse(&self.cell.scenario).name
     }
 
     fn file_stem(&self) -> String {

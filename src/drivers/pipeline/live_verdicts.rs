@@ -9,6 +9,7 @@ use super::output_dir::planned_histories;
 use super::witnesses::awaited_ids;
 use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::names::Outcome;
+use crate::names::identity::{ScenarioId, TRY_PROPERTY};
 use crate::plan::trial::{FAULT_FREE, Trial};
 use crate::plan::{Cell, Plan, UnitKind};
 use crate::reports::cell_progress::CellVerdict;
@@ -221,7 +222,7 @@ fn is_shown(cell: &Cell) -> bool {
 fn display_name(cell: &Cell) -> &str {
     let is_further_trial = cell.trial() != Trial::New;
     let full_name = if is_further_trial { &cell.scenario } else { &cell.id };
-    cell.scenario.strip_prefix("try/").unwrap_or(full_name)
+    ScenarioId::parse(&cell.scenario).name_in(TRY_PROPERTY).unwrap_or(full_name)
 }
 
 #[cfg(test)]

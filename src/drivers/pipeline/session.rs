@@ -24,6 +24,7 @@ use crate::env::settings::ServerSettings;
 use crate::evidence::History;
 use crate::evidence::source::HistorySource;
 use crate::names::Cause;
+use crate::names::identity::Suffix;
 use crate::plan::{Plan, Unit};
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::session::Executor;
@@ -129,7 +130,7 @@ impl Session {
 
     fn spawn(&self, planned: &Unit) -> StartedUnit {
         self.unit_count.set(self.unit_count.get() + 1);
-        let id = format!("{}+run-{}", planned.id, self.unit_count.get());
+        let id = Suffix::Run(self.unit_count.get()).after(&planned.id);
         let unit = Unit { id: id.clone(), ..planned.clone() };
         let executor = Arc::clone(&self.executor);
         let (sender, receiver) = oneshot::channel();

@@ -11,7 +11,7 @@ use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::names::Outcome;
-use crate::plan::attempts::{is_second_attempt, second_attempt_id};
+use crate::names::identity::{Suffix, UnitId};
 use crate::plan::{Cell, Plan, Unit};
 use crate::run::execute::NextStageHook;
 use crate::verdict::races;
@@ -155,7 +155,8 @@ impl FinishedStages {
         let lacks_only_its_fault = |cell: &&Cell| {
             verdict::repeats::lacks_only_its_fault(&self.plan, cell, &self.run, self.source())
         };
-        let repeated = self.plan.cells.iter().filter(|cell| is_second_attempt(&cell.subject));
+        let repeated =
+            self.plan.cells.iter().filter(|cell| UnitId::parse(&cell.subject).is_second_attempt());
         repeated.filter(lacks_only_its_fault).collect()
     }
 
@@ -196,7 +197,8 @@ impl FinishedStages {
         let failed = self.failed_cells();
         for cell in self.plan.cells.iter().filter(|cell| failed.contains(&cell.id)) {
             let Some(burst) = cell.burst_id().and_then(|id| self.unit(&id)) else { continue };
-            let ids = (2..=BURSTS_AFTER_FAILURE).map(|number| format!("{}-{number}", burst.id));
+            let ids = (2..=BURSTS_AFTER_FAILURE)
+                .map(|number| Suffix::Burst(number).after(&cell.baseline));
             let is_planned = plan.units.iter().any(|unit| ids.clone().any(|id| id == unit.id));
             if !is_planned {
                 plan.units.extend(ids.map(|id| Unit { id, ..burst.clone() }));
@@ -212,7 +214,7 @@ impl FinishedStages {
         let ids = verdict::repeats::units_to_repeat(&self.plan, &cells, &self.run, self.source());
         let mut plan = self.plan.clone();
         for unit in self.plan.units.iter().filter(|unit| ids.contains(&unit.id)) {
-            plan.units.push(Unit { id: second_attempt_id(&unit.id), ..unit.clone() });
+            plan.units.push(Unit { id: UnitId::parse(&unit.id).second_attempt(), ..unit.clone() });
         }
         let plan = self.extended_by(plan);
         (plan.units.len() > self.plan.units.len()).then_some(plan)

@@ -21,6 +21,7 @@ use crate::drivers::pipeline::stages::FinishedStages;
 use crate::drivers::pipeline::witnesses::WitnessPlanner;
 use crate::drivers::stderr;
 use crate::evidence::History;
+use crate::names::identity::{Suffix, Trial};
 use crate::names::setting_names::SettingNames;
 use crate::plan::{Cell, Plan, Unit};
 use crate::verdict::RunReport;
@@ -95,7 +96,7 @@ impl Guide for Mutex<Exploration> {
 }
 
 pub(super) fn cell_of<'a>(plan: &'a Plan, scenario_id: &str) -> Option<&'a Cell> {
-    plan.cells.iter().find(|cell| cell.scenario == format!("try/{scenario_id}"))
+    plan.cell_of_trial(Trial::New, scenario_id)
 }
 
 pub(super) fn unit_of<'a>(plan: &'a Plan, id: &str) -> Option<&'a Unit> {
@@ -126,7 +127,7 @@ fn malformed_unit(test: &ServiceTest, draft: &Plan) -> Option<Unit> {
     let has_first_references = draft.cells.first()?.baseline == cell.baseline;
     let unit = unit_of(draft, &cell.subject).filter(|_| has_first_references)?;
     // It is planned for typical traffic, so it cannot stand in for its scenario.
-    Some(Unit { id: format!("{}+discovery", unit.id), ..unit.clone() })
+    Some(Unit { id: Suffix::Discovery.after(&unit.id), ..unit.clone() })
 }
 
 impl Exploration {

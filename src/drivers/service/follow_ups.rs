@@ -4,6 +4,7 @@ use super::behaviour::Behaviour;
 use super::exploration::{cell_of, unit_of};
 use super::matrix::Prelude;
 use super::scenarios::Candidate;
+use super::scenarios::traffic::CRASH_SUFFIX;
 use super::selection::{Choice, Entry};
 use crate::drivers::generated::scenario::Scenario;
 use crate::drivers::pipeline::stages::FinishedStages;
@@ -39,7 +40,7 @@ pub(super) fn observe(behaviour: &mut Behaviour, entries: &[Entry], finished: &F
         return;
     }
     for name in &failed_mixes {
-        let fails_without_crash = |other: &&String| other != name && name.starts_with(*other);
+        let fails_without_crash = |other: &&String| **name == format!("{other}{CRASH_SUFFIX}");
         if !failed_mixes.iter().any(fails_without_crash) {
             behaviour.separated.insert((*name).clone());
         }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use super::ServiceTest;
 use super::exploration::unit_of;
 use super::selection::{Choice, Entry};
+use crate::names::identity::{TRY_PROPERTY, Trial, UnitId};
 use crate::names::interaction::Operation;
 use crate::plan::{Cell, Plan, Unit};
 use crate::saved;
@@ -20,7 +21,7 @@ impl ServiceTest {
         let selected = entries.iter().filter(|entry| entry.choice == Choice::Selected);
         let mut scenarios: BTreeSet<String> = selected.map(Entry::planned_id).collect();
         let named = self.selection.only.iter().filter(|name| !self.selection.skips(name));
-        scenarios.extend(named.map(|name| format!("try/{name}")));
+        scenarios.extend(named.map(|name| Trial::New.scenario_id(name)));
         // The share of a shard is known only later.
         let is_expected = |cell: &&Cell| {
             self.selection.shard.is_none()
@@ -46,8 +47,8 @@ impl ServiceTest {
 
 fn has_same_setup(unit: &Unit, reference: &Unit) -> bool {
     // The id becomes a file name.
-    !unit.id.contains('/')
-        && unit.id.starts_with("try")
+    !unit.id.contains(std::path::is_separator)
+        && UnitId::parse(&unit.id).descends_from(TRY_PROPERTY)
         && unit.leases() == reference.leases()
         && unit.workers == reference.workers
 }

@@ -44,13 +44,12 @@ use super::planning::{self, RunnablePlan};
 use super::run_command::RunCommand;
 use super::stderr;
 use crate::evidence::hashing::sha256_of;
+use crate::plan::trial::{FAULT_FREE, Trial};
 use crate::plan::{Cell, Plan, Unit};
 use crate::reports::service::comparison::needs_both_versions;
 use crate::run::execute::Shortcuts;
 use crate::run::subjects::service::compose;
 use crate::suite::Problem;
-
-const FAULT_FREE: &str = "try/fault-free";
 
 #[derive(Debug, Clone)]
 pub(crate) struct ServiceTest {
@@ -229,14 +228,15 @@ impl ServiceTest {
     #[cfg(test)]
     pub(crate) fn derive_suite(&self, out: &std::path::Path) -> Option<String> {
         use crate::evidence::History;
+        use crate::plan::attempts::family_of;
         let history_of = |unit: &Unit| {
             let path = crate::evidence::store::find_history(out, &unit.id);
             History::read(&out.join(path)).ok()
         };
         // A plan of `try` starts with the units of its first stage.
         let plan = crate::saved::read_plan(out).ok()?;
-        let first_stage =
-            plan.units.iter().take_while(|unit| unit.id.starts_with(&plan.units[0].id));
+        let family = family_of(&plan.units.first()?.id);
+        let first_stage = plan.units.iter().take_while(|unit| family_of(&unit.id) == family);
         let fault_free = first_stage.filter(|unit| unit.is_reference());
         let histories: Vec<History> = fault_free.filter_map(history_of).collect();
         let mut exploration = Exploration::new(self.clone(), &self.plan_draft().ok()?.plan);
@@ -316,17 +316,15 @@ fn fault_free_stage(mut plan: Plan) -> Result<Plan, String> {
     discovery::mark_first_runs(&mut plan);
     // The first scenario of an API can be the broker restart, which has no units on a cluster.
     let supported = plan.cells.first().filter(|cell| cell.unsupported.is_none());
-    let plain = plan.cells.iter().find(|cell| cell.scenario == FAULT_FREE);
+    let plain = plan.cell_of_trial(Trial::New, FAULT_FREE);
     let first_cell = supported.or(plain).ok_or("the generated suite has no cell")?;
-    let (_, versions) = first_cell.id.split_once('@').unwrap_or_default();
-    let cell = Cell {
-        id: format!("{FAULT_FREE}@{versions}"),
-        scenario: FAULT_FREE.to_owned(),
+    let mut cell = Cell {
         title: String::from("The service runs without faults"),
         subject: first_cell.baseline.clone(),
         controls: Vec::new(),
         ..first_cell.clone()
     };
+    cell.move_to_scenario(Trial::New.scenario_id(FAULT_FREE));
     let ids = BTreeSet::from([cell.id.clone()]);
     Ok(Plan { cells: vec![cell], ..plan }.keep_cells(&ids))
 }

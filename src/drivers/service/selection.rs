@@ -9,6 +9,7 @@ use super::matrix::names::{self, RECOVERY_PREFIX, START_UP_PREFIX};
 use super::scenarios::{Candidate, without_variant};
 use super::successors::{is_misspelled, nearest, successors, without_number};
 use crate::evidence::hashing::sha256_of;
+use crate::names::identity::Trial;
 use crate::plan::shard::Shard;
 
 const MAX_ID_LENGTH: usize = 60;
@@ -81,7 +82,7 @@ pub(super) struct Entry {
 impl Entry {
     /// The `scenario` of its cells.
     pub(super) fn planned_id(&self) -> String {
-        format!("try/{}", self.candidate.scenario.id)
+        Trial::New.scenario_id(&self.candidate.scenario.id)
     }
 }
 

@@ -9,6 +9,7 @@ use tokio::sync::RwLock;
 
 use super::{EffectsDatabase, UnitDatabase, acquire_with_retry, quote_identifier, replication};
 use crate::env::{EnvError, round};
+use crate::names::identity::UnitId;
 use crate::plan::{LeaseKind, Unit};
 
 /// Fewer rows are loaded about as fast as they are copied.
@@ -47,7 +48,10 @@ impl Template {
         let is_compared = match check.references.as_slice() {
             [first, _] => *first == self.reference,
             // It stands in for that run after a failed request, and its id extends that run's.
-            [] => !check.unsent.is_empty() && unit.id.starts_with(&self.reference),
+            [] => {
+                !check.unsent.is_empty()
+                    && UnitId::parse(&unit.id).extends(&UnitId::parse(&self.reference))
+            }
             _ => false,
         };
         is_compared && self.round == round::current() && copyable_schemas(unit) == self.schemas

@@ -6,6 +6,7 @@ use std::io;
 
 use super::{Aspect, CellChange, CellResult, Diff, Pin, Run, RunDifference, Transition, Verdict};
 use crate::checks::Finding;
+use crate::names::identity::CellId;
 use crate::names::{Outcome, serialized_name};
 use crate::reports::console::Style;
 use crate::reports::json::FindingPart;
@@ -168,7 +169,7 @@ impl CellChange {
     fn title(&self) -> String {
         let Some(old) = self.old.as_ref().or(self.new.as_ref()) else { return String::new() };
         let new = self.new.as_ref().unwrap_or(old);
-        let scenario = new.cell.split('@').next().unwrap_or_default();
+        let scenario = CellId::parse(&new.cell).scenario;
         let variant = wording::variant_suffix(&new.cell);
         let versions = |old: &Pin, new: &Pin| {
             format!("{} {}", new.name, old_to_new(Some(&old.version), Some(&new.version)))

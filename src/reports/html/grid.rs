@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use maud::{Markup, html};
 
 use super::{IndexedCell, badge};
+use crate::names::identity::ScenarioId;
 use crate::reports::text::escape_line;
 use crate::reports::{Diagnostics, long_runs, wording};
 use crate::verdict::{CellReport, RunReport};
@@ -83,7 +84,7 @@ fn scenario_row(
     columns: &BTreeSet<Column>,
     diagnostics: &Diagnostics,
 ) -> Markup {
-    let name = scenario.strip_prefix(property).and_then(|name| name.strip_prefix('/'));
+    let name = ScenarioId::parse(scenario).name_in(property);
     html! {
         tr {
             th scope="row" {

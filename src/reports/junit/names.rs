@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use crate::names::identity::{CellId, TargetPin};
 use crate::verdict::CellReport;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,22 +61,16 @@ fn version_numbers(text: &str) -> Vec<u64> {
     text.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok()).collect()
 }
 
-/// A cell id is `scenario@name-version[+name-version]...[~control][#repetition]`.
 fn without_versions(id: &str) -> String {
-    let Some((scenario, rest)) = id.split_once('@') else { return id.to_owned() };
-    let (pins, variant) = rest.split_at(rest.find(['~', '#']).unwrap_or(rest.len()));
+    let id = CellId::parse(id);
     // An id names the database only while two sets have the same broker version.
-    let names: Vec<String> =
-        pins.split('+').map(pin_name).filter(|name| name != "postgres").collect();
-    format!("{scenario}@{}{variant}", names.join("+"))
+    let names: Vec<String> = id.pins().map(pin_name).filter(|name| name != "postgres").collect();
+    CellId { target: &names.join("+"), ..id }.to_string()
 }
 
 /// `kafka` for `kafka-4.3.1`, and `kafka-upgrade` for `kafka-4.1.2-to-4.3.1`.
-fn pin_name(pin: &str) -> String {
-    let precedes_digit = |dash: &usize| pin[dash + 1..].starts_with(|c: char| c.is_ascii_digit());
-    let name_end = pin.match_indices('-').map(|(index, _)| index).find(precedes_digit);
-    let (name, version) = pin.split_at(name_end.unwrap_or(pin.len()));
-    if version.contains("-to-") { format!("{name}-upgrade") } else { name.to_owned() }
+fn pin_name(pin: TargetPin<'_>) -> String {
+    if pin.is_upgrade() { format!("{}-upgrade", pin.name) } else { pin.name.to_owned() }
 }
 
 #[cfg(test)]

@@ -37,6 +37,7 @@ use self::facts::ServiceFacts;
 use self::result::{Rerun, Scenario, ServiceResult};
 use super::wording;
 use crate::names::Outcome;
+use crate::names::identity::ScenarioId;
 use crate::verdict::command::{shell_line, shell_quote, without_selection_options};
 use crate::verdict::notes::NotesByCell;
 use crate::verdict::{CellReport, RunReport};
@@ -85,7 +86,7 @@ impl ServiceResult {
 
 /// The id of a cell's scenario, without its property.
 fn scenario_id(cell: &CellReport) -> &str {
-    cell.scenario.split_once('/').map_or(&cell.scenario, |(_, id)| id)
+    ScenarioId::parse(&cell.scenario).name
 }
 
 impl ServiceRun<'_> {

@@ -53,6 +53,29 @@ pub fn confined_libraries(source: &SourceFile) -> Violations {
     violations
 }
 
+/// Only `names::identity` takes the id of a scenario, cell or unit apart. This goes by the usual
+/// names of such values, and ignores tests.
+pub fn opaque_ids(source: &SourceFile) -> Violations {
+    const IDS: [&str; 7] =
+        ["unit.id", "cell.id", "unit_id", "cell_id", ".scenario", ".baseline", "cell.subject"];
+    const METHODS: [&str; 7] =
+        ["starts_with", "ends_with", "strip_", "split", "rsplit", "trim_", "contains('"];
+    if source.module().is_none() || source.path.contains("tests") {
+        return Vec::new();
+    }
+    let mut violations = Vec::new();
+    let lines = source.text.lines().take_while(|line| *line != "mod tests {");
+    for (index, line) in lines.enumerate() {
+        let after_ids = IDS.iter().flat_map(|id| line.split(*id).skip(1));
+        let mut calls = after_ids.filter_map(|rest| rest.strip_prefix('.'));
+        if calls.any(|call| METHODS.iter().any(|method| call.starts_with(*method))) {
+            let location = source.location(index + 1);
+            violations.push(format!("{location}: parse the id with `names::identity`"));
+        }
+    }
+    violations
+}
+
 /// Every Rust file starts with a module comment.
 pub fn module_comment(source: &SourceFile) -> Violations {
     if !source.is_rust() || source.text.starts_with("//! ") {

@@ -32,6 +32,7 @@ use crate::evidence::event::checkpoint::Checkpoint;
 use crate::evidence::hashing::sha256_of;
 use crate::evidence::source::HistorySource;
 use crate::names::event_id::ordinal_of;
+use crate::names::identity::Suffix;
 use crate::names::setting_names::SettingNames;
 use crate::names::{Cause, Operation};
 
@@ -115,7 +116,7 @@ impl WitnessRun {
     /// Scenarios that need the same order share the unit.
     pub(crate) fn id(&self) -> String {
         let hash = sha256_of(json!(self.schedule).to_string().as_bytes());
-        format!("{}+witness-{}", self.references.first().map_or("", String::as_str), &hash[..10])
+        Suffix::Witness(&hash[..10]).after(self.references.first().map_or("", String::as_str))
     }
 }
 

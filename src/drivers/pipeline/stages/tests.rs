@@ -104,7 +104,7 @@ fn a_control_is_repeated_alone_and_only_after_an_error_of_the_runner() {
         let (_runs, _, finished) = saved_try("try-pass");
         let mut cell = finished.plan.cells[0].clone();
         add_trouble(&finished, &cell.controls[0].unit, cause, place);
-        cell.controls[0].unit = second_attempt_id(&cell.controls[0].unit);
+        cell.controls[0].unit = UnitId::parse(&cell.controls[0].unit).second_attempt();
         let cells = finished.repeat_spoiled(&[]).map(|plan| plan.cells);
         assert_eq!(cells, is_repeated.then_some(vec![cell]), "{place}");
     }
@@ -114,7 +114,7 @@ fn a_control_is_repeated_alone_and_only_after_an_error_of_the_runner() {
 fn later_stages_use_the_second_attempts_of_the_fault_free_runs() {
     let (_runs, out, finished) = saved_try("try-pass");
     let first_id = &finished.plan.cells[0].baseline;
-    let second_id = second_attempt_id(first_id);
+    let second_id = UnitId::parse(first_id).second_attempt();
     erase_in(&finished, first_id, &["sockets"]);
     let plan = finished.repeat_spoiled(&[]).unwrap();
     let added = &plan.units[finished.plan.units.len()..];

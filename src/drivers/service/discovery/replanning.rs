@@ -6,7 +6,8 @@ use super::Discovery;
 use super::names::{Names, is_fixed};
 use super::usage::Usage;
 use crate::drivers::pipeline::stages::FinishedStages;
-use crate::plan::attempts::{NAMES_TAG, family_of, is_second_attempt};
+use crate::names::identity::{Suffix, UnitId};
+use crate::plan::attempts::family_of;
 use crate::plan::{Cell, Plan, Unit};
 
 /// Which finished cells run again when a topic is learned.
@@ -36,7 +37,7 @@ impl Discovery {
         for unit in &mut plan.units {
             let earlier = finished.unit(&unit.id);
             if earlier.is_some_and(|earlier| Names::of_unit(earlier) != Names::of_unit(unit)) {
-                let new_id = format!("{}{NAMES_TAG}{}", unit.id, self.revision);
+                let new_id = Suffix::DiscoveryRound(self.revision).after(&unit.id);
                 new_ids.insert(std::mem::replace(&mut unit.id, new_id.clone()), new_id);
             }
         }
@@ -85,7 +86,7 @@ impl Discovery {
         reusable.retain(|unit| self.is_family_current(&unit.id, finished));
         for planned in plan.units.iter().filter(|unit| unit.is_reference()) {
             let is_known = finished.has_unit(&planned.id)
-                || is_second_attempt(&planned.id)
+                || UnitId::parse(&planned.id).is_second_attempt()
                 || self.replaced_references.iter().any(|(unit, _)| unit.id == planned.id);
             if !is_known
                 && let Some(earlier) = reusable.iter().find(|unit| unit.can_replace(planned))

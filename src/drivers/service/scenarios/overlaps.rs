@@ -25,7 +25,7 @@ impl Scenarios<'_> {
     /// The hold points that a limit leaves out, for "Not tested".
     pub(in crate::drivers::service) fn omitted_holds(&self, entries: &[Entry]) -> Option<String> {
         let needs_thorough = entries.iter().any(|Entry { candidate, choice }| {
-            *choice == Choice::Equivalent && candidate.name.starts_with(OVERLAP_PREFIX)
+            *choice == Choice::Equivalent && candidate.is_overlap()
         });
         let limit = if needs_thorough { DEFAULT_HOLDS } else { MAX_HOLDS };
         let reason = if needs_thorough { "add --thorough" } else { "beyond the limit" };
