@@ -58,11 +58,7 @@ impl Plan {
             if subject.is_some_and(|unit| unit.is_compared_with_any(&replaced)) {
                 continue;
             }
-            cell.subject = subject_id;
-            cell.baseline = latest_attempt(&cell.baseline);
-            for control in &mut cell.controls {
-                control.unit = latest_attempt(&control.unit);
-            }
+            cell.rename_units(&|id: &mut String| *id = latest_attempt(id));
         }
     }
 }
@@ -82,11 +78,7 @@ fn move_to_second_families(waiting: &mut [Unit], replaced: &BTreeSet<&str>) {
         if serves_finished_subject {
             continue;
         }
-        rename(&mut unit.id);
-        unit.update_state_check(|spec| {
-            let references = spec.references.iter_mut().chain(&mut spec.small_references);
-            references.chain(&mut spec.burst).for_each(&rename);
-        });
+        unit.rename(&rename);
     }
 }
 

@@ -53,7 +53,8 @@ pub(super) fn scenario(scenario_topology: &Topology) -> EffectiveScenario {
     }
 }
 
-pub(super) fn worker(role: Role) -> WorkerSpec {
+/// One process with this role, and no other settings.
+pub(crate) fn worker(role: Role) -> WorkerSpec {
     WorkerSpec {
         role,
         pattern: None,

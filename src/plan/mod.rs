@@ -3,7 +3,7 @@
 //! input gives the same plan, byte for byte.
 
 pub(crate) mod attempts;
-mod baseline;
+pub(crate) mod baseline;
 mod build;
 mod candidates;
 mod chaos;
@@ -117,12 +117,12 @@ impl Plan {
         self.without_unused_units()
     }
 
-    fn without_unused_units(mut self) -> Self {
-        let mut needed = BTreeSet::new();
-        for cell in &self.cells {
-            needed.extend(cell.subject_ids().cloned().chain(cell.baseline_ids()));
-            needed.extend(cell.controls.iter().map(|control| control.unit.clone()));
-        }
+    pub(crate) fn unit(&self, id: &str) -> Option<&Unit> {
+        self.units.iter().find(|unit| unit.id == id)
+    }
+
+    pub(crate) fn without_unused_units(mut self) -> Self {
+        let mut needed = BTreeSet::from_iter(self.cells.iter().flat_map(Cell::unit_ids));
         let subjects = self.units.iter().filter(|unit| needed.contains(&unit.id));
         needed.extend(Vec::from_iter(subjects.flat_map(Unit::required_overlaps).cloned()));
         let cell_units = self.units.iter().filter(|unit| needed.contains(&unit.id));

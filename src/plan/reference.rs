@@ -32,6 +32,21 @@ impl Cell {
         std::iter::once(self.baseline.clone()).chain(second).chain(self.burst_id())
     }
 
+    /// A failure needs no negative control, so it stands if the controls are skipped or cancelled.
+    pub(crate) fn deciding_ids(&self) -> impl Iterator<Item = String> {
+        self.subject_ids().cloned().chain(self.baseline_ids())
+    }
+
+    pub(crate) fn unit_ids(&self) -> impl Iterator<Item = String> {
+        self.deciding_ids().chain(self.controls.iter().map(|control| control.unit.clone()))
+    }
+
+    /// Leaves out the further runs of a scenario with `repeat`.
+    pub(crate) fn rename_units(&mut self, rename: &impl Fn(&mut String)) {
+        let controls = self.controls.iter_mut().map(|control| &mut control.unit);
+        controls.chain([&mut self.subject, &mut self.baseline]).for_each(rename);
+    }
+
     pub(crate) fn burst_id(&self) -> Option<String> {
         let kind = UnitId::parse(&self.baseline).reference_kind()?;
         (kind == ReferenceKind::PairAndBurst).then(|| Suffix::Burst(1).after(&self.baseline))
@@ -120,6 +135,15 @@ impl Unit {
         self.is_reference()
             && !self.is_serial()
             && self.state_check().is_some_and(|spec| spec.references.len() == 2)
+    }
+
+    /// Applies to its own id and to those of its fault-free runs.
+    pub(super) fn rename(&mut self, rename: &impl Fn(&mut String)) {
+        rename(&mut self.id);
+        self.update_state_check(|spec| {
+            let references = spec.references.iter_mut().chain(&mut spec.small_references);
+            references.chain(&mut spec.burst).for_each(rename);
+        });
     }
 
     pub(crate) fn update_state_check(&mut self, change: impl Fn(&mut StateSpec)) {

@@ -55,15 +55,10 @@ impl Plan {
             }
         };
         for cell in &mut self.cells {
-            let controls = cell.controls.iter_mut().map(|control| &mut control.unit);
-            controls.chain([&mut cell.subject, &mut cell.baseline]).for_each(&rename);
+            cell.rename_units(&rename);
         }
         for unit in &mut self.units {
-            rename(&mut unit.id);
-            unit.update_state_check(|spec| {
-                let references = spec.references.iter_mut().chain(&mut spec.small_references);
-                references.chain(&mut spec.burst).for_each(&rename);
-            });
+            unit.rename(&rename);
             // A witness run, a further burst or a second attempt is a copy of an earlier run, but
             // may meet an error.
             if UnitId::parse(&unit.id).descends_from(earlier_family) {

@@ -52,15 +52,11 @@ impl Plan {
         };
         for cell in &mut self.cells {
             cell.move_to_scenario(trial.scenario_id(cell.name()));
-            let controls = cell.controls.iter_mut().map(|control| &mut control.unit);
-            controls.chain([&mut cell.subject, &mut cell.baseline]).for_each(&rename);
+            cell.rename_units(&rename);
         }
         for unit in &mut self.units {
-            rename(&mut unit.id);
-            unit.update_state_check(|spec| {
-                let references = spec.references.iter_mut().chain(&mut spec.small_references);
-                references.chain(&mut spec.burst).chain(&mut spec.overlaps).for_each(&rename);
-            });
+            unit.rename(&rename);
+            unit.update_state_check(|spec| spec.overlaps.iter_mut().for_each(&rename));
         }
         self
     }

@@ -49,7 +49,7 @@ impl Plan {
     pub(crate) fn units_without(&self, spec: &StateSpec, unsent: &BTreeSet<u32>) -> Vec<Unit> {
         let Some(ids) = spec.references_without(unsent) else { return Vec::new() };
         let copy = |(index, id): (usize, &String)| {
-            let reference = self.units.iter().find(|unit| unit.id == spec.references[index])?;
+            let reference = self.unit(&spec.references[index])?;
             let mut unit = Unit { id: id.clone(), records: None, ..reference.clone() };
             unit.update_state_check(|check| {
                 check.references = ids[..index].to_vec();

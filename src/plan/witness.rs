@@ -112,8 +112,7 @@ impl Plan {
     #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn add_witnesses(&mut self, runs: &[WitnessRun]) {
         for run in runs {
-            let id = run.id();
-            if self.units.iter().all(|unit| unit.id != id) {
+            if self.unit(&run.id()).is_none() {
                 self.units.extend(self.witness_unit(run));
             }
         }
@@ -121,7 +120,7 @@ impl Plan {
 
     fn witness_unit(&self, run: &WitnessRun) -> Option<Unit> {
         let WitnessRun { references, schedule } = run;
-        let reference = self.units.iter().find(|unit| Some(&unit.id) == references.first())?;
+        let reference = self.unit(references.first()?)?;
         let mut unit = Unit { id: run.id(), records: None, ..reference.clone() };
         if schedule.is_repetition {
             unit.seed += 1;

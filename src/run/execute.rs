@@ -57,22 +57,6 @@ pub type UnitEndedHook = Box<dyn Fn(&str) -> NextAction + Send + Sync>;
 /// histories and run on the same servers.
 pub type NextStageHook = Box<dyn FnOnce() -> Result<Vec<Unit>, EnvError> + Send + Sync>;
 
-/// The order in which the units of a later stage start.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum StartOrder {
-    LongestFirst,
-    FirstFailureSoonest,
-}
-
-impl StartOrder {
-    pub(crate) fn sort(self, units: Vec<Unit>) -> Vec<Unit> {
-        match self {
-            Self::LongestFirst => longest_first(&units),
-            Self::FirstFailureSoonest => first_failure_soonest(units),
-        }
-    }
-}
-
 /// What lets a run save time.
 #[derive(Default)]
 pub(crate) struct Shortcuts<'a> {
@@ -310,7 +294,7 @@ fn create_folder(path: &Path) -> Result<(), EnvError> {
 
 /// Units that others wait for start first, and then those with long fixed waits, so that none of
 /// them runs alone at the end.
-fn longest_first(units: &[Unit]) -> Vec<Unit> {
+pub(crate) fn longest_first(units: &[Unit]) -> Vec<Unit> {
     let mut units = units.to_vec();
     units.sort_by_key(|unit| {
         // The cells of a service share their control, and none can pass before it has ended.
@@ -324,7 +308,7 @@ fn longest_first(units: &[Unit]) -> Vec<Unit> {
 /// The quick scenarios whose fault-free runs have ended start first, after the errors that outlast
 /// all retries, which only wait. Controls come last, because a failure needs none, and so does a
 /// unit that needs a server of its own.
-fn first_failure_soonest(mut units: Vec<Unit>) -> Vec<Unit> {
+pub(crate) fn first_failure_soonest(mut units: Vec<Unit>) -> Vec<Unit> {
     units.sort_by_key(|unit| {
         let restarts_broker = unit.faults.iter().any(|fault| fault.takes_down(unit.server.kind));
         let is_control = matches!(unit.kind, UnitKind::Control(_));

@@ -112,10 +112,7 @@ pub(crate) fn failed_cells(
     run: &RunRecord,
     source: HistorySource<'_>,
 ) -> BTreeSet<String> {
-    let unit_ids: BTreeSet<String> = cells
-        .iter()
-        .flat_map(|cell| cell.subject_ids().cloned().chain(cell.baseline_ids()))
-        .collect();
+    let unit_ids: BTreeSet<String> = cells.iter().flat_map(|cell| cell.deciding_ids()).collect();
     let mut units = judge_units(plan, run, source, |unit| unit_ids.contains(&unit.id));
     units.retain(|_, unit| unit.history.is_some());
     let has_failed = |cell: &&Cell| {

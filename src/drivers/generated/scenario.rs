@@ -7,8 +7,8 @@ use serde::Serialize;
 use crate::checks::CheckSpec;
 use crate::checks::state::StateSpec;
 use crate::names::{BrokerKind, EventSet, Level, Role};
+pub(crate) use crate::plan::baseline::worker;
 use crate::spec::FaultSpec;
-use crate::spec::swap::UpgradeSide;
 use crate::suite::control_spec::{ControlOverrides, ControlSpec, Defect};
 use crate::suite::handler::{EventSelector, HandlerAction, HandlerRule};
 use crate::suite::model::{
@@ -146,25 +146,6 @@ impl Scenario {
             },
         });
         &mut self.controls[index].change
-    }
-}
-
-/// One process with this role, and no other settings.
-pub(crate) fn worker(role: Role) -> WorkerSpec {
-    WorkerSpec {
-        role,
-        pattern: None,
-        program: None,
-        client: UpgradeSide::New,
-        destination: None,
-        count: 1,
-        options: BTreeMap::new(),
-        client_options: BTreeMap::new(),
-        handler: Vec::new(),
-        publishes: None,
-        outbox: None,
-        dead_letter: None,
-        redrive: None,
     }
 }
 

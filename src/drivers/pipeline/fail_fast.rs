@@ -100,7 +100,7 @@ impl FirstFailure {
         state.ended_units.insert(unit.to_owned());
         let waiting = state.waiting_cells.remove(unit).unwrap_or_default();
         state.look_for_failure(&self.run, |cell| {
-            waiting.contains(&cell.id) || deciding_units(cell).any(|id| id == unit)
+            waiting.contains(&cell.id) || cell.deciding_ids().any(|id| id == unit)
         });
         if state.failed_cell.is_some() { NextAction::StartNoMore } else { NextAction::Continue }
     }
@@ -115,7 +115,7 @@ impl State {
         for cell in &self.plan.cells {
             let is_further_mix =
                 self.failed_mix.is_some() && self.mixed_scenarios.contains(&cell.scenario);
-            let has_ended = || deciding_units(cell).all(|id| self.ended_units.contains(&id));
+            let has_ended = || cell.deciding_ids().all(|id| self.ended_units.contains(&id));
             if is_further_mix || !is_selected(cell) || !has_ended() {
                 continue;
             }
@@ -129,9 +129,4 @@ impl State {
             }
         }
     }
-}
-
-/// A failure needs no negative control, so it stands if the controls are skipped or cancelled.
-fn deciding_units(cell: &Cell) -> impl Iterator<Item = String> {
-    cell.subject_ids().cloned().chain(cell.baseline_ids())
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::options::OnFailure;
-use crate::plan::{Plan, Unit, UnitKind};
+use crate::plan::{Cell, Plan, Unit, UnitKind};
 use crate::run::execute::expected_wait_ms;
 
 /// A unit that takes this long would run alone at the end, if it started late.
@@ -17,22 +17,22 @@ pub(crate) trait Guide: Sync {
     /// Whether the service has failed before any scenario, which is a result too.
     fn has_failed(&self) -> bool;
 
-    fn first_scenarios(&self) -> BTreeSet<String>;
+    fn scenarios(&self, group: ScenarioGroup) -> BTreeSet<String>;
+}
 
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum ScenarioGroup {
+    LastFailed,
     /// The scenarios that find most bugs.
-    fn likely_failures(&self) -> BTreeSet<String>;
-
+    LikelyFailures,
     /// The scenarios that a later stage separates into their parts if they fail.
-    fn mixed_scenarios(&self) -> BTreeSet<String>;
+    Mixed,
 }
 
 /// Moves the units of these scenarios to the front, and keeps the order otherwise.
 pub(super) fn start_first(scenarios: &BTreeSet<String>, plan: &Plan, units: &mut [Unit]) {
-    let mut first_units = BTreeSet::new();
-    for cell in plan.cells.iter().filter(|cell| scenarios.contains(&cell.scenario)) {
-        first_units.extend(cell.subject_ids().cloned().chain(cell.baseline_ids()));
-        first_units.extend(cell.controls.iter().map(|control| control.unit.clone()));
-    }
+    let cells = plan.cells.iter().filter(|cell| scenarios.contains(&cell.scenario));
+    let first_units = BTreeSet::from_iter(cells.flat_map(Cell::unit_ids));
     units.sort_by_key(|unit| !first_units.contains(&unit.id));
 }
 

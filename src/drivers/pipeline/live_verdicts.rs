@@ -161,8 +161,7 @@ impl LiveVerdicts {
         cell: &Cell,
         ended_unit: Option<&str>,
     ) -> CellStatus {
-        let main_units: Vec<String> =
-            cell.subject_ids().cloned().chain(cell.baseline_ids()).collect();
+        let main_units: Vec<String> = cell.deciding_ids().collect();
         let controls: Vec<String> =
             cell.controls.iter().map(|control| control.unit.clone()).collect();
         let have_ended = |ids: &[String]| ids.iter().all(|id| state.ended_units.contains_key(id));
@@ -180,7 +179,7 @@ impl LiveVerdicts {
             if is_large {
                 return CellStatus::TooLarge;
             }
-            let subject = plan.units.iter().find(|unit| unit.id == cell.subject);
+            let subject = plan.unit(&cell.subject);
             if subject.and_then(|unit| verdict::state::needs_runs_without(unit, source)).is_some() {
                 return CellStatus::Pending;
             }

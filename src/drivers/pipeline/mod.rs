@@ -31,7 +31,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 use self::fail_fast::FirstFailure;
-use self::guide::Guide;
+use self::guide::{Guide, ScenarioGroup};
 use self::live_verdicts::LiveVerdicts;
 use self::options::{OnFailure, RunOptions};
 use self::reaper::Reaper;
@@ -55,7 +55,8 @@ use crate::reports::service::facts::ServiceFacts;
 use crate::run::ProgressSender;
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::{
-    RunSetup, Shortcuts, StagePlanner, StageStatus, StartOrder, execute_with_checkpoints,
+    RunSetup, Shortcuts, StagePlanner, StageStatus, execute_with_checkpoints,
+    first_failure_soonest, longest_first,
 };
 use crate::run::servers::BootSetup;
 use crate::run::subjects::service::compose;
@@ -223,7 +224,6 @@ impl<'a> Pipeline<'a> {
     {
         let mut extend_plan = self.extend_plan.take()?;
         let on_failure = self.options.on_failure;
-        let order = start_order(self.options);
         let guide = self.guide;
         let out = record_writer.out;
         let mut known_cells = self.runnable.plan.cells.clone();
@@ -241,13 +241,18 @@ impl<'a> Pipeline<'a> {
             if let Some(sha256) = stage.plan_sha256 {
                 record_writer.set_plan_sha256(sha256);
             }
-            let mut units = order.sort(stage.units);
+            let mut units = match on_failure {
+                OnFailure::GoOn => longest_first(&stage.units),
+                OnFailure::StartNoMore => first_failure_soonest(stage.units),
+            };
             // An unreadable plan is reported when the run is judged.
             if let Ok(plan) = saved::read_plan(out) {
                 if let Some(guide) = guide {
-                    guide::start_early(&guide.likely_failures(), on_failure, &plan, &mut units);
-                    guide::start_first(&guide.first_scenarios(), &plan, &mut units);
-                    first_failure.set_mixed_scenarios(guide.mixed_scenarios());
+                    let likely = guide.scenarios(ScenarioGroup::LikelyFailures);
+                    guide::start_early(&likely, on_failure, &plan, &mut units);
+                    let last_failed = guide.scenarios(ScenarioGroup::LastFailed);
+                    guide::start_first(&last_failed, &plan, &mut units);
+                    first_failure.set_mixed_scenarios(guide.scenarios(ScenarioGroup::Mixed));
                 }
                 // A stage without new cells only records traffic, and has no verdicts to show.
                 let ids = plan.cells.iter().map(|cell| &cell.id);
@@ -289,13 +294,6 @@ impl<'a> Pipeline<'a> {
             Some(limit) => interrupt::with_time_limit(signal, limit),
             None => signal,
         }
-    }
-}
-
-fn start_order(options: &RunOptions) -> StartOrder {
-    match options.on_failure {
-        OnFailure::GoOn => StartOrder::LongestFirst,
-        OnFailure::StartNoMore => StartOrder::FirstFailureSoonest,
     }
 }
 

@@ -155,7 +155,7 @@ impl Session {
             }
         }
         let cell = plan.cells.first()?;
-        let subject = plan.units.iter().find(|unit| unit.id == cell.subject)?.clone();
+        let subject = plan.unit(&cell.subject)?.clone();
         let histories = output_dir::planned_histories(&self.out, &plan);
         let source = HistorySource::Disk(&histories);
         let report = verdict::judge_cell(&plan, cell, &record, source);
@@ -280,13 +280,14 @@ fn is_subject(plan: &Plan, unit: &Unit) -> bool {
 
 fn rename_unit(plan: &mut Plan, index: usize, new_id: &str) {
     let old_id = std::mem::replace(&mut plan.units[index].id, new_id.to_owned());
-    for cell in &mut plan.cells {
-        let mut ids = vec![&mut cell.subject, &mut cell.baseline];
-        ids.extend(cell.controls.iter_mut().map(|control| &mut control.unit));
-        ids.extend(cell.rate.iter_mut().flat_map(|rate| &mut rate.others));
-        for id in ids.into_iter().filter(|id| **id == old_id) {
+    let rename = |id: &mut String| {
+        if *id == old_id {
             new_id.clone_into(id);
         }
+    };
+    for cell in &mut plan.cells {
+        cell.rename_units(&rename);
+        cell.rate.iter_mut().flat_map(|rate| &mut rate.others).for_each(&rename);
     }
 }
 

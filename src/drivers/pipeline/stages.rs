@@ -80,6 +80,7 @@ impl Staging {
 }
 
 /// The stages of a run that have ended, and any that is running.
+#[derive(Clone)]
 pub(crate) struct FinishedStages {
     /// The plan so far, with the units of those stages.
     pub(crate) plan: Plan,
@@ -113,7 +114,13 @@ impl FinishedStages {
     }
 
     pub(crate) fn unit(&self, id: &str) -> Option<&Unit> {
-        self.plan.units.iter().find(|unit| unit.id == id)
+        self.plan.unit(id)
+    }
+
+    /// The fault-free units of the first cell.
+    pub(crate) fn first_references(&self) -> Vec<&Unit> {
+        let ids = self.plan.cells.iter().take(1).flat_map(Cell::baseline_ids);
+        ids.filter_map(|id| self.unit(&id)).collect()
     }
 
     pub(crate) fn has_unit(&self, id: &str) -> bool {
@@ -130,8 +137,7 @@ impl FinishedStages {
 
     /// Whether its subject and its fault-free runs have ended.
     pub(crate) fn can_judge(&self, cell: &Cell) -> bool {
-        let mut ids = cell.subject_ids().cloned().chain(cell.baseline_ids());
-        !ids.any(|id| self.is_unfinished(&id))
+        !cell.deciding_ids().any(|id| self.is_unfinished(&id))
     }
 
     /// The cells that are not known to have passed.
@@ -142,6 +148,10 @@ impl FinishedStages {
     pub(crate) fn has_passed(&self, cell: &Cell) -> bool {
         let report = || verdict::judge_cell(&self.plan, cell, &self.run, self.source());
         self.progress.passed_cells.contains(cell) || report().outcome == Outcome::Pass
+    }
+
+    pub(crate) fn has_failed(&self, cell: &Cell) -> bool {
+        !self.with_cells(|other| other.id == cell.id).failed_cells().is_empty()
     }
 
     /// The ids of the cells that have failed.
@@ -170,15 +180,9 @@ impl FinishedStages {
 
     /// The same units, as if only these cells had been planned.
     pub(crate) fn with_cells(&self, is_kept: impl Fn(&Cell) -> bool) -> Self {
-        let mut plan = self.plan.clone();
-        plan.cells.retain(is_kept);
-        Self {
-            plan,
-            count: self.count,
-            histories: self.histories.clone(),
-            run: self.run.clone(),
-            progress: self.progress.clone(),
-        }
+        let mut kept = self.clone();
+        kept.plan.cells.retain(is_kept);
+        kept
     }
 
     pub(crate) fn fails_without_faults(&self) -> bool {
@@ -230,7 +234,7 @@ impl FinishedStages {
         };
         let mut plan = self.plan.clone();
         for unit in self.open_cells().filter_map(needed_by).flatten() {
-            if plan.units.iter().all(|planned| planned.id != unit.id) {
+            if plan.unit(&unit.id).is_none() {
                 plan.units.push(unit);
             }
         }

@@ -56,8 +56,6 @@ impl WitnessPlanner {
                 let Some(unit) = finished.unit(&id).filter(|_| self.is_due(&id, finished)) else {
                     continue;
                 };
-                let has_failed =
-                    || !finished.with_cells(|other| other.id == cell.id).failed_cells().is_empty();
                 match races::pending(unit, finished.source()) {
                     Some(Pending::Witnesses(needed)) => {
                         lacks_overlaps |= needed.is_empty();
@@ -67,7 +65,7 @@ impl WitnessPlanner {
                         runs.extend(needed);
                         continue;
                     }
-                    Some(Pending::Skip(reason)) if !has_failed() => {
+                    Some(Pending::Skip(reason)) if !finished.has_failed(cell) => {
                         let capability = String::from("overlap");
                         let reason = reason.to_string();
                         cell.unsupported = Some(MissingCapability {

@@ -15,7 +15,7 @@ use super::selection::{Choice, Entry};
 use super::{ServiceTest, follow_ups};
 use crate::checks::FindingResult;
 use crate::checks::state::StateSpec;
-use crate::drivers::pipeline::guide::Guide;
+use crate::drivers::pipeline::guide::{Guide, ScenarioGroup};
 use crate::drivers::pipeline::options::{OnFailure, ProgressOutput};
 use crate::drivers::pipeline::stages::FinishedStages;
 use crate::drivers::pipeline::witnesses::WitnessPlanner;
@@ -73,34 +73,21 @@ impl Guide for Mutex<Exploration> {
         self.lock().unwrap_or_else(PoisonError::into_inner).fails_without_faults
     }
 
-    fn first_scenarios(&self) -> BTreeSet<String> {
+    fn scenarios(&self, group: ScenarioGroup) -> BTreeSet<String> {
         let exploration = self.lock().unwrap_or_else(PoisonError::into_inner);
         let Exploration { test, behaviour, last_failed, .. } = &*exploration;
         let entries = behaviour.iter().flat_map(|behaviour| test.entries(behaviour));
-        let failed = entries.filter(|entry| last_failed.contains(&entry.candidate.name));
-        failed.map(|entry| entry.planned_id()).collect()
-    }
-
-    fn likely_failures(&self) -> BTreeSet<String> {
-        let exploration = self.lock().unwrap_or_else(PoisonError::into_inner);
-        let Exploration { test, behaviour, .. } = &*exploration;
-        behaviour.iter().flat_map(|behaviour| test.likely_failures(behaviour)).collect()
-    }
-
-    fn mixed_scenarios(&self) -> BTreeSet<String> {
-        let exploration = self.lock().unwrap_or_else(PoisonError::into_inner);
-        let Exploration { test, behaviour, .. } = &*exploration;
-        let entries = behaviour.iter().flat_map(|behaviour| test.entries(behaviour));
-        entries.filter(|entry| entry.candidate.is_mixed()).map(|entry| entry.planned_id()).collect()
+        let members = entries.filter(|entry| match group {
+            ScenarioGroup::LastFailed => last_failed.contains(&entry.candidate.name),
+            ScenarioGroup::LikelyFailures => entry.candidate.is_quick,
+            ScenarioGroup::Mixed => entry.candidate.is_mixed(),
+        });
+        members.map(|entry| entry.planned_id()).collect()
     }
 }
 
 pub(super) fn cell_of<'a>(plan: &'a Plan, scenario_id: &str) -> Option<&'a Cell> {
     plan.cell_of_trial(Trial::New, scenario_id)
-}
-
-pub(super) fn unit_of<'a>(plan: &'a Plan, id: &str) -> Option<&'a Unit> {
-    plan.units.iter().find(|unit| unit.id == id)
 }
 
 /// The units that show the traffic of a poison message and of a redrive.
@@ -112,7 +99,7 @@ fn role_units(test: &ServiceTest, draft: &Plan) -> [Option<Unit>; 2] {
     let needs_redrive = !seeks_dlq && selection.may_select(REDRIVE_PREFIX);
     let poison = cell_of(draft, MISSING_DLQ).filter(|_| needs_poison).map(|cell| &cell.baseline);
     let redrive = cell_of(draft, PLAIN_REDRIVE).filter(|_| needs_redrive).map(|cell| &cell.subject);
-    [poison, redrive].map(|id| unit_of(draft, id?).cloned())
+    [poison, redrive].map(|id| draft.unit(id?).cloned())
 }
 
 /// Without a poison message, this unit can show the DLQ and the retry topics before the matrix.
@@ -125,7 +112,7 @@ fn malformed_unit(test: &ServiceTest, draft: &Plan) -> Option<Unit> {
         && !selection.skips(MALFORMED);
     let cell = cell_of(draft, MALFORMED).filter(|_| is_useful)?;
     let has_first_references = draft.cells.first()?.baseline == cell.baseline;
-    let unit = unit_of(draft, &cell.subject).filter(|_| has_first_references)?;
+    let unit = draft.unit(&cell.subject).filter(|_| has_first_references)?;
     // It is planned for typical traffic, so it cannot stand in for its scenario.
     Some(Unit { id: Suffix::Discovery.after(&unit.id), ..unit.clone() })
 }
@@ -302,8 +289,7 @@ impl Exploration {
     }
 
     fn plan_roles(&mut self, finished: &FinishedStages) -> Option<Plan> {
-        let ids = finished.plan.cells.first()?.baseline_ids();
-        let units = Vec::from_iter(ids.filter_map(|id| finished.unit(&id)));
+        let units = finished.first_references();
         let histories = Vec::from_iter(units.iter().filter_map(|unit| finished.history(unit)));
         self.fails_without_faults = finished.fails_without_faults();
         let spec = finished.learned_spec(units.last()?)?;
@@ -407,14 +393,13 @@ fn plan_selected(test: &ServiceTest, entries: &[Entry]) -> Result<Plan, String> 
     plan.unlink_overlaps(&Vec::from_iter(unwanted.map(Entry::planned_id)));
     let selected = entries.iter().filter(|entry| entry.choice == Choice::Selected);
     let scenarios: BTreeSet<String> = selected.map(Entry::planned_id).collect();
-    let cells = plan.cells.iter().filter(|cell| scenarios.contains(&cell.scenario));
-    let ids: BTreeSet<String> = cells.map(|cell| cell.id.clone()).collect();
-    if ids.is_empty() {
+    plan.cells.retain(|cell| scenarios.contains(&cell.scenario));
+    if plan.cells.is_empty() {
         if entries.iter().any(|entry| entry.choice == Choice::Skipped) {
             return Err(String::from("--skip leaves no scenario of this service"));
         }
         let option = if test.selection.is_last_failed { "--last-failed" } else { "--only" };
         return Err(format!("{option} matches no scenario of this service"));
     }
-    Ok(plan.keep_cells(&ids))
+    Ok(plan.without_unused_units())
 }

@@ -1,7 +1,7 @@
 //! Learns from the scenarios that have run which further ones are worth running.
 
 use super::behaviour::Behaviour;
-use super::exploration::{cell_of, unit_of};
+use super::exploration::cell_of;
 use super::matrix::Prelude;
 use super::scenarios::Candidate;
 use super::scenarios::traffic::CRASH_SUFFIX;
@@ -67,7 +67,7 @@ pub(super) fn observe_survivals(
         if let Some(cell) = cell_of(&finished.plan, &candidate.scenario.id)
             && !behaviour.survived.contains(&candidate.name)
             && has_gone_on(candidate, cell, finished)
-            && finished.with_cells(|other| other.id == cell.id).failed_cells().is_empty()
+            && !finished.has_failed(cell)
         {
             behaviour.survived.insert(candidate.name.clone());
         }
@@ -75,7 +75,7 @@ pub(super) fn observe_survivals(
 }
 
 fn history_of(cell: &Cell, finished: &FinishedStages) -> Option<History> {
-    finished.history(unit_of(&finished.plan, &cell.subject)?)
+    finished.history(finished.plan.unit(&cell.subject)?)
 }
 
 fn observe_fault(

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 
 use super::ServiceTest;
-use super::exploration::unit_of;
 use super::selection::{Choice, Entry};
 use crate::names::identity::{TRY_PROPERTY, Trial, UnitId};
 use crate::names::interaction::Operation;
@@ -16,7 +15,7 @@ impl ServiceTest {
     /// The control and the selected scenarios that have the workload of the first fault-free runs.
     pub(super) fn forecast(&self, draft: &Plan) -> Vec<Unit> {
         let Some(first_cell) = draft.cells.first() else { return Vec::new() };
-        let Some(reference) = unit_of(draft, &first_cell.baseline) else { return Vec::new() };
+        let Some(reference) = draft.unit(&first_cell.baseline) else { return Vec::new() };
         let entries = self.draft_entries().unwrap_or_default();
         let selected = entries.iter().filter(|entry| entry.choice == Choice::Selected);
         let mut scenarios: BTreeSet<String> = selected.map(Entry::planned_id).collect();
@@ -30,10 +29,10 @@ impl ServiceTest {
         };
         let subjects_in = |plan: &Plan| -> Vec<Unit> {
             let cells = plan.cells.iter().filter(is_expected);
-            cells.filter_map(|cell| unit_of(plan, &cell.subject)).cloned().collect()
+            cells.filter_map(|cell| plan.unit(&cell.subject)).cloned().collect()
         };
 
-        let controls = first_cell.controls.iter().filter_map(|one| unit_of(draft, &one.unit));
+        let controls = first_cell.controls.iter().filter_map(|one| draft.unit(&one.unit));
         let mut units: Vec<Unit> = controls.cloned().collect();
         // The previous run saw the real traffic. Only the present command may run.
         if let Ok(previous) = saved::read_plan(&self.workspace.options.out) {

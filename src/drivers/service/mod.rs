@@ -325,6 +325,5 @@ fn fault_free_stage(mut plan: Plan) -> Result<Plan, String> {
         ..first_cell.clone()
     };
     cell.move_to_scenario(Trial::New.scenario_id(FAULT_FREE));
-    let ids = BTreeSet::from([cell.id.clone()]);
-    Ok(Plan { cells: vec![cell], ..plan }.keep_cells(&ids))
+    Ok(Plan { cells: vec![cell], ..plan }.without_unused_units())
 }

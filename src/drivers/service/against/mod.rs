@@ -7,7 +7,6 @@ use std::path::PathBuf;
 
 pub(super) use self::stages::Step;
 use super::description::{REDRIVER, RELAY};
-use super::exploration::unit_of;
 use super::scenarios::upgrade::direction_of;
 use super::{Behaviour, ServiceTest};
 use crate::drivers::generated::Workspace;
@@ -158,7 +157,7 @@ impl ServiceTest {
         let Plan { cells, units, .. } = &mut runnable.plan;
         for cell in cells.iter_mut().filter(|cell| cell.name() != FAULT_FREE) {
             let old_cell = old_plan.cell_of_trial(Trial::Old, cell.name());
-            let old_subject = old_cell.and_then(|old_cell| unit_of(&old_plan, &old_cell.subject));
+            let old_subject = old_cell.and_then(|old_cell| old_plan.unit(&old_cell.subject));
             let subject = units.iter_mut().find(|unit| unit.id == cell.subject);
             if let (Some(old_trial), Some(subject)) = (old_cell.zip(old_subject), subject) {
                 self.link(cell, subject, old_trial);

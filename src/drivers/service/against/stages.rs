@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::OldVersion;
 use crate::drivers::pipeline::stages::FinishedStages;
-use crate::drivers::service::exploration::{Exploration, unit_of};
+use crate::drivers::service::exploration::Exploration;
 use crate::names::Outcome;
 use crate::plan::trial::{FAULT_FREE, Renewed, Trial};
 use crate::plan::{Cell, Plan};
@@ -40,7 +40,7 @@ fn with_old_cells(mut plan: Plan, finished: &FinishedStages) -> Plan {
 /// The duration of the old version's first fault-free run. `None` if it has a fixed port, because
 /// two runs of the new version would then collide.
 fn usual_duration(finished: &FinishedStages) -> Option<Duration> {
-    let units = finished.plan.cells.first()?.baseline_ids().filter_map(|id| finished.unit(&id));
+    let units = finished.first_references().into_iter();
     let histories = Vec::from_iter(units.filter_map(|unit| finished.global_history(unit)));
     let records = histories.first()?.records();
     let duration_us = records.last()?.at_us.saturating_sub(records.first()?.at_us);
@@ -94,7 +94,7 @@ impl Exploration {
             is_new(cell) && cell.name() == FAULT_FREE && finished.is_unfinished(&cell.baseline)
         });
         let repeat = overdue.into_trial(Trial::NewAgain, Renewed::AllUnits);
-        let first_run = unit_of(&repeat, &repeat.cells.first()?.baseline)?;
+        let first_run = repeat.unit(&repeat.cells.first()?.baseline)?;
         let mut plan = finished.plan.clone();
         plan.units.push(first_run.clone());
         Some(plan)

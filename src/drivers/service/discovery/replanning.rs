@@ -69,8 +69,7 @@ impl Discovery {
                 None => plan.cells.push(earlier.clone()),
             }
         }
-        let ids: BTreeSet<String> = plan.cells.iter().map(|cell| cell.id.clone()).collect();
-        plan.keep_cells(&ids)
+        plan.without_unused_units()
     }
 
     /// Chooses the fault-free runs of finished cells that can replace those of `plan`, because they
