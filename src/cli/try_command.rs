@@ -163,7 +163,7 @@ pub(super) async fn run_with(
     test.selection.shard = looping.shard;
     test.service.old_version = against::old_version(looping, &test)?;
     if service_options.list {
-        let scenarios = test.list().map_err(Error::Usage)?;
+        let scenarios = test.list()?;
         if scenarios.is_empty() {
             output::message(
                 "a typical service has no such scenario; a run finds the names of your tables, \

@@ -48,7 +48,7 @@ fn fixed_names_and_contradictions_are_refused() {
         (BrokerKind::Kafka, "--pin kafka=4.1.2", "remove --pin kafka=4.1.2"),
         (BrokerKind::Pulsar, "--retry-topic {topic}-later", "delayedDeliveryTickTimeMillis"),
     ] {
-        let checked = on_cluster(dir.path(), broker, options).and_then(|test| test.check());
+        let checked = on_cluster(dir.path(), broker, options).and_then(|test| Ok(test.check()?));
         let error = checked.expect_err(options);
         assert!(error.starts_with("--cluster ") && error.contains(expected), "{error}");
     }

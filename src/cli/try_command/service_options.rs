@@ -474,7 +474,7 @@ fn check_program(program: &ProgramSpec, effects: &[String]) -> Result<(), Option
     }
     let names = effects.iter().flat_map(|name| name.split('.')).filter(|name| *name != "public");
     let required = names.map(|name| (name.to_owned(), String::new())).collect();
-    programs::check(program, &required).map_err(OptionError::Program)
+    programs::check(program, &required).map_err(|error| OptionError::Program(error.to_string()))
 }
 
 fn parse_pairs(

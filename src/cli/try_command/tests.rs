@@ -107,7 +107,7 @@ fn a_quick_run_needs_one_workload_and_tests_the_dlq_and_the_redrive() {
     let dir = tempfile::tempdir().expect("a directory");
     let line = |options: &str| format!("--broker kafka --message {{event}} --quick {options}");
     let ids_with = |options: &str| {
-        let listed = parse(dir.path(), &line(options)).and_then(|test| test.list());
+        let listed = parse(dir.path(), &line(options)).and_then(|test| Ok(test.list()?));
         Vec::from_iter(listed.expect("scenarios").into_iter().map(|(id, _)| id))
     };
     let plan = draft_plan(dir.path(), &line("-- true")).expect("a plan");
@@ -219,7 +219,11 @@ fn no_option_needs_a_topic_that_can_be_discovered() {
     for broker in BrokerKind::ALL {
         for option in ["--poison bad", "--redrive true", "--relay true", "--only output-refused"] {
             let line = format!("--broker {broker} --message {{event}} {option} -- true");
-            assert_eq!(parse(dir.path(), &line).and_then(|test| test.check()), Ok(()), "{line}");
+            assert_eq!(
+                parse(dir.path(), &line).and_then(|test| Ok(test.check()?)),
+                Ok(()),
+                "{line}"
+            );
         }
     }
 }

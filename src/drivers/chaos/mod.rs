@@ -116,7 +116,7 @@ impl ChaosTest {
         let Workspace { dir, workers, .. } = &self.workspace;
         let files = generated::write(dir, "chaos", &self.suite.seeded()).map_err(Error::usage)?;
         if let Some(service) = self.suite.service() {
-            service.save_samples().map_err(Error::Usage)?;
+            service.save_samples()?;
         }
         let request = Request { shard: self.shard.clone(), ..self.workspace.request() };
         let command = self.workspace.run_command(&files, &request).into_words();

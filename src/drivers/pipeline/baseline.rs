@@ -11,7 +11,7 @@ use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
 use crate::reports;
 use crate::reports::diff::{Aspect, Diff, DiffOptions, Report};
 use crate::saved::limit::SizeLimit;
-use crate::saved::{PLAN_FILE, parts};
+use crate::saved::{EvidenceError, PLAN_FILE, evidence_error, parts};
 
 const NEEDS_PLAN: &str =
     "to compare edited suites scenario by scenario, keep plan.json next to each report.json";
@@ -43,10 +43,10 @@ impl ComparedRun {
     }
 
     /// Reads a `report.json`, or the one in an output directory.
-    pub(crate) fn read(path: &Path) -> Result<Self, String> {
+    pub(crate) fn read(path: &Path) -> Result<Self, EvidenceError> {
         let path = if path.is_dir() { path.join(reports::JSON_FILE) } else { path.to_owned() };
-        let text = SizeLimit::REPORT.read_json_text(&path).map_err(|e| e.to_string())?;
-        let report = text.parse::<Report>().map_err(|e| format!("{}: {e}", path.display()))?;
+        let text = SizeLimit::REPORT.read_json_text(&path)?;
+        let report = text.parse::<Report>().map_err(|e| evidence_error(&path, e))?;
         let dir = output_dir::directory_of(&path);
         let has_plan = dir.join(PLAN_FILE).symlink_metadata().is_ok() || parts::is_merged(dir);
         // Next to a renamed report, `plan.json` can be the file of another tool.
@@ -95,7 +95,7 @@ impl FromStr for BaselineReport {
     type Err = String;
 
     fn from_str(path: &str) -> Result<Self, String> {
-        let run = ComparedRun::read(Path::new(path))?;
+        let run = ComparedRun::read(Path::new(path)).map_err(|error| error.to_string())?;
         if let Some(error) = &run.plan_error {
             return Err(format!("{error}; restore or remove that file"));
         }

@@ -3,6 +3,7 @@
 
 pub(crate) mod baseline;
 pub(crate) mod directory_lock;
+mod error;
 pub mod fail_fast;
 pub(crate) mod guide;
 pub(crate) mod interrupt;
@@ -30,6 +31,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
+use self::error::RunError;
 use self::fail_fast::FirstFailure;
 use self::guide::{Guide, ScenarioGroup};
 use self::live_verdicts::LiveVerdicts;
@@ -141,7 +143,7 @@ impl<'a> Pipeline<'a> {
                 Error::Inconclusive(format!("{error}\n{}", describe_attempt(&out.path, &dir)))
             }
             // Dropping `out` reports a failure to restore.
-            _ => Error::Inconclusive(error),
+            _ => Error::Inconclusive(error.to_string()),
         })
     }
 
@@ -150,10 +152,10 @@ impl<'a> Pipeline<'a> {
         settings: ServerSettings,
         out: &Path,
         epoch: Instant,
-    ) -> Result<FinishedRun, String> {
+    ) -> Result<FinishedRun, RunError> {
         let Self { runnable, options, guide, .. } = self;
         let plan = &runnable.plan;
-        let run_lock = RunLock::acquire(options.keep).map_err(|e| e.to_string())?;
+        let run_lock = RunLock::acquire(options.keep)?;
         let _reaper = Reaper::start(run_lock.id(), out);
         let mut record = record::start(&run_lock, self.command.clone(), options.known);
         let verdicts = self.live_verdicts(out, &record);
@@ -162,15 +164,16 @@ impl<'a> Pipeline<'a> {
         let mut cancel = self.cancellation();
         let engine = connect_and_clean_up(&notices, &mut cancel).await;
         if let Some(path) = &options.lock {
-            let engine = engine.as_ref().map_err(ToString::to_string)?;
-            pins_lock::verify(engine, runnable, options.images, &run_lock.labels(), path).await?;
+            let engine = engine.as_ref().map_err(EnvError::clone)?;
+            pins_lock::verify(engine, runnable, options.images, &run_lock.labels(), path)
+                .await
+                .map_err(RunError::Prerequisite)?;
         }
         let boot = boot_setup(options, settings, &run_lock, engine.clone(), cancel.clone());
-        crate::run::external::check_access(plan, &boot).await?;
+        crate::run::external::check_access(plan, &boot).await.map_err(RunError::Prerequisite)?;
 
-        previous_run::set_aside(out)
-            .map_err(|e| format!("cannot set the previous run aside: {e}"))?;
-        record.plan_sha256 = output_dir::write_plan(out, plan).map_err(|e| e.to_string())?;
+        previous_run::set_aside(out).map_err(RunError::SetPreviousAside)?;
+        record.plan_sha256 = output_dir::write_plan(out, plan).map_err(RunError::SavePlan)?;
         record.host = record::host(engine.as_ref().ok());
         let first_failure = Arc::new(FirstFailure::new(plan, out, record.clone()));
         let record_writer = RecordWriter::new(out, record, epoch);
@@ -198,13 +201,12 @@ impl<'a> Pipeline<'a> {
         let first_stage = Plan { units: self.staging.next_units(&plan.units), ..plan.clone() };
         let execution =
             execute_with_checkpoints(&first_stage, setup, notices, stages, &self.shortcuts, &save);
-        let executed = execution.await.map_err(|e| e.to_string())?;
-        progress_task.await.map_err(|e| e.to_string())?;
+        let executed = execution.await?;
+        progress_task.await?;
         record_writer.save_final(executed, first_failure.failed_cell(), self.take_facts())?;
         // A failure without any fault ends the run before its next checkpoint.
         if first_failure.failed_cell().is_some() || guide.is_some_and(|guide| guide.has_failed()) {
-            previous_run::discard(out)
-                .map_err(|e| format!("cannot remove the previous run: {e}"))?;
+            previous_run::discard(out).map_err(RunError::RemovePrevious)?;
         }
         drop(run_lock);
         describe_user_data(plan);
@@ -371,15 +373,13 @@ fn describe_attempt(out: &Path, attempt: &Path) -> String {
 }
 
 /// Judges only the evidence on disk, so that `ackproof judge` later gives the same verdicts.
-fn judge_and_report(out: &Path) -> Result<FinishedRun, String> {
-    let dir =
-        previous_run::restore(out).map_err(|e| format!("cannot restore the previous run: {e}"))?;
+fn judge_and_report(out: &Path) -> Result<FinishedRun, RunError> {
+    let dir = previous_run::restore(out).map_err(RunError::RestorePrevious)?;
     if dir != out {
         stderr::message(&describe_attempt(out, &dir));
     }
-    let run = SavedRun::load(&dir).map_err(|e| format!("cannot judge: {e}"))?;
+    let run = SavedRun::load(&dir).map_err(RunError::Judge)?;
     let details = run.details(&dir);
-    output_dir::write_reports(&dir, &run.report, &details)
-        .map_err(|e| format!("cannot write reports: {e}"))?;
+    output_dir::write_reports(&dir, &run.report, &details).map_err(RunError::WriteReports)?;
     Ok(FinishedRun { report: run.report, details, dir })
 }

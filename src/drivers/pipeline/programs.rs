@@ -12,6 +12,18 @@ use crate::run::feed::inputs;
 use crate::run::subjects::service::compose;
 use crate::suite::program::{ProgramSpec, read_samples_file};
 
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ProgramError {
+    #[error(
+        "program `{0}` not found: check PATH, or give its path relative to the current directory"
+    )]
+    NotFound(String),
+    #[error(transparent)]
+    Schema(#[from] migrations::SchemaError),
+    #[error("schema file `{schema}` does not define `{name}`: check the effects table and column")]
+    Undefined { schema: String, name: String },
+}
+
 /// Checks every `program` of a plan. The error names the worker and the first missing file or name.
 pub fn check_plan(plan: &Plan) -> Result<(), String> {
     let mut checked: Vec<&ProgramSpec> = Vec::new();
@@ -53,7 +65,7 @@ pub(super) fn note_programs(plan: &Plan, notices: &ProgressSender) {
 pub(crate) fn check(
     program: &ProgramSpec,
     effects: &BTreeMap<String, String>,
-) -> Result<(), String> {
+) -> Result<(), ProgramError> {
     // A migration can create tables that the schema file does not name.
     let none = BTreeMap::new();
     check_schema(&program.schema, if program.migrate.is_empty() { effects } else { &none })?;
@@ -62,7 +74,7 @@ pub(crate) fn check(
         check_command_in(directory, &program.command)?;
         check_command_in(directory, &program.migrate)?;
     }
-    program.store_commands().try_for_each(|command| check_command(command))
+    program.store_commands().try_for_each(|command| check_command_in(Path::new(""), command))
 }
 
 /// Checks one command, and then the schema file. Either can be empty.
@@ -71,29 +83,25 @@ pub fn check_command_and_schema(
     schema: &str,
     effects: &BTreeMap<String, String>,
 ) -> Result<(), String> {
-    check_command(command)?;
-    check_schema(schema, effects)
-}
-
-fn check_command(command: &[String]) -> Result<(), String> {
     check_command_in(Path::new(""), command)
+        .and_then(|()| check_schema(schema, effects))
+        .map_err(|error| error.to_string())
 }
 
-fn check_command_in(directory: &Path, command: &[String]) -> Result<(), String> {
+fn check_command_in(directory: &Path, command: &[String]) -> Result<(), ProgramError> {
     match command.first() {
-        Some(program) if !can_be_found(directory, program) => Err(format!(
-            "program `{program}` not found: check PATH, or give its path relative to the current \
-             directory"
-        )),
+        Some(program) if !can_be_found(directory, program) => {
+            Err(ProgramError::NotFound(program.clone()))
+        }
         _ => Ok(()),
     }
 }
 
-fn check_schema(schema: &str, effects: &BTreeMap<String, String>) -> Result<(), String> {
+fn check_schema(schema: &str, effects: &BTreeMap<String, String>) -> Result<(), ProgramError> {
     if schema.is_empty() {
         return Ok(());
     }
-    let loaded = migrations::read(schema).map_err(|error| error.to_string())?;
+    let loaded = migrations::read(schema)?;
     for warning in loaded.describe_warnings(progress::is_verbose()) {
         stderr::warn_once(&warning);
     }
@@ -102,10 +110,7 @@ fn check_schema(schema: &str, effects: &BTreeMap<String, String>) -> Result<(), 
     for name in effects.iter().flat_map(|(table, column)| [table, column]) {
         let unqualified = name.rsplit('.').next().unwrap_or(name).trim_matches('"');
         if !sql.contains(&unqualified.to_lowercase()) {
-            return Err(format!(
-                "schema file `{schema}` does not define `{name}`: check the effects table and \
-                 column"
-            ));
+            return Err(ProgramError::Undefined { schema: schema.to_owned(), name: name.clone() });
         }
     }
     Ok(())

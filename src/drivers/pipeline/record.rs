@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
+use super::error::RunError;
 use super::options::KnownDeviations;
 use super::{output_dir, previous_run};
 use crate::containers::engine::DockerEngine;
@@ -102,13 +103,11 @@ impl<'a> RecordWriter<'a> {
         ExecutedRun { servers, workers, units, cancelled }: ExecutedRun,
         stopped_after: Option<String>,
         facts: Option<ServiceFacts>,
-    ) -> Result<(), String> {
+    ) -> Result<(), RunError> {
         let record =
             RunRecord { cancelled, stopped_after, servers, workers, units, ..self.current() };
-        output_dir::write_record(self.out, &record, facts.as_ref(), true).map(drop).map_err(|e| {
-            format!(
-                "cannot save the run record, so there is no verdict: {e}; fix this and run again"
-            )
-        })
+        output_dir::write_record(self.out, &record, facts.as_ref(), true)
+            .map(drop)
+            .map_err(RunError::SaveRecord)
     }
 }

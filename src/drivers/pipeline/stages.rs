@@ -255,9 +255,10 @@ impl Pipeline<'_> {
     /// Calls `plan_next` after each stage, until it returns `None`. It returns the plan of the
     /// whole run, whose new units are the next stage. They can use only the workers of the first
     /// plan. Errors are reported under `error_context`.
-    pub(crate) fn with_stages<F>(self, error_context: &'static str, mut plan_next: F) -> Self
+    pub(crate) fn with_stages<F, E>(self, error_context: &'static str, mut plan_next: F) -> Self
     where
-        F: FnMut(&FinishedStages) -> Result<Option<Plan>, String> + Send + Sync + 'static,
+        F: FnMut(&FinishedStages) -> Result<Option<Plan>, E> + Send + Sync + 'static,
+        E: std::fmt::Display,
     {
         let mut plan = self.runnable.plan.clone();
         let staging = self.staging;

@@ -1,6 +1,7 @@
 //! Adds to a plan the witness runs that its finished units need for their verdicts.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 
 use super::Pipeline;
 use super::stages::{FinishedStages, Staging};
@@ -134,9 +135,11 @@ impl Pipeline<'_> {
         }
         let mut with_subjects = Some(plan.clone());
         let mut planner = WitnessPlanner::default();
-        Self { staging: Staging::ReferencesFirst, ..self }
-            .with_stages("cannot plan the witness runs", move |finished| {
-                Ok(with_subjects.take().or_else(|| planner.plan_next(finished)))
-            })
+        Self { staging: Staging::ReferencesFirst, ..self }.with_stages(
+            "cannot plan the witness runs",
+            move |finished| {
+                Ok::<_, Infallible>(with_subjects.take().or_else(|| planner.plan_next(finished)))
+            },
+        )
     }
 }

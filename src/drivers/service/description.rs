@@ -3,6 +3,7 @@
 
 use super::against::OldVersion;
 use super::discovery::Names;
+use super::error::PlanError;
 use super::impact;
 use super::pipeline::Member;
 use super::samples::Samples;
@@ -123,7 +124,7 @@ impl Service {
     }
 
     /// Writes the file that the suite names for samples that it cannot hold.
-    pub(crate) fn save_samples(&self) -> Result<(), String> {
+    pub(crate) fn save_samples(&self) -> Result<(), PlanError> {
         self.samples.save(&self.consumer)
     }
 

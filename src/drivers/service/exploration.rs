@@ -7,6 +7,7 @@ use std::time::Instant;
 use super::against::Step;
 use super::behaviour::Behaviour;
 use super::discovery::{Discovery, Repeat};
+use super::error::PlanError;
 use super::last_failed::LastFailed;
 use super::long_run::LongRun;
 use super::matrix::names::{self, POISON_PREFIX, RECOVERY_PREFIX, REDRIVE_PREFIX, START_UP_PREFIX};
@@ -159,7 +160,7 @@ impl Exploration {
     pub(super) fn plan_next_with_reuse(
         &mut self,
         finished: &FinishedStages,
-    ) -> Result<Option<Plan>, String> {
+    ) -> Result<Option<Plan>, PlanError> {
         // Until then, a run may have ended at its first unknown name.
         let have_runs_agreed = self.behaviour.is_some();
         let Some(mut plan) = self.plan_next(finished)? else { return Ok(None) };
@@ -172,7 +173,10 @@ impl Exploration {
 
     /// The plan with the next stage of the version under test, or `None` after its last. While a
     /// stage runs, the plan with the units that are already due, if any.
-    pub(super) fn plan_next(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
+    pub(super) fn plan_next(
+        &mut self,
+        finished: &FinishedStages,
+    ) -> Result<Option<Plan>, PlanError> {
         if finished.is_running() {
             return Ok(self.plan_crashes(finished)?.or_else(|| self.plan_witnesses(finished)));
         }
@@ -204,7 +208,7 @@ impl Exploration {
 
     /// Adds the crashes in the traffic that the service has survived to the running matrix, which
     /// saves a stage.
-    fn plan_crashes(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
+    fn plan_crashes(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, PlanError> {
         let has_result =
             |id: &String| cell_of(&finished.plan, id).is_none_or(|cell| finished.can_judge(cell));
         if self.stoppable_scenarios.is_empty() || !self.stoppable_scenarios.iter().all(has_result) {
@@ -236,7 +240,7 @@ impl Exploration {
         plan
     }
 
-    pub(super) fn start_again(&mut self, finished: &FinishedStages) -> Result<Plan, String> {
+    pub(super) fn start_again(&mut self, finished: &FinishedStages) -> Result<Plan, PlanError> {
         let draft = self.discovery.with_free_ids(self.test.plan_draft()?.plan, finished);
         [self.poison_unit, self.redrive_unit] = role_units(&self.test, &draft);
         self.malformed_unit = malformed_unit(&self.test, &draft);
@@ -246,7 +250,10 @@ impl Exploration {
     }
 
     /// The repeats share their stage with the crashes and witness runs that are already due.
-    fn plan_with_new_names(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
+    fn plan_with_new_names(
+        &mut self,
+        finished: &FinishedStages,
+    ) -> Result<Option<Plan>, PlanError> {
         if let Some(behaviour) = &mut self.behaviour {
             let entries = self.test.entries(behaviour);
             follow_ups::observe_survivals(behaviour, &entries, finished);
@@ -266,14 +273,14 @@ impl Exploration {
     }
 
     /// Returns to the matrix, for the scenarios that were postponed.
-    pub(super) fn resume(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
+    pub(super) fn resume(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, PlanError> {
         self.test.selection.is_first_round = false;
         self.stage = Stage::Matrix;
         self.plan_again(finished)
     }
 
     /// Adds the new scenarios, and repeats those that lacked a name.
-    fn plan_again(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
+    fn plan_again(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, PlanError> {
         let Some(behaviour) = &self.behaviour else { return Ok(None) };
         let plan = plan_selected(&self.test, &self.test.entries(behaviour))?;
         let mut plan = self.discovery.keep_finished_cells(plan, finished, Repeat::Concerned);
@@ -317,7 +324,7 @@ impl Exploration {
         Some(plan)
     }
 
-    fn plan_matrix(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
+    fn plan_matrix(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, PlanError> {
         self.observe_roles(|unit| finished.history(unit));
         let Some(behaviour) = &mut self.behaviour else { return Ok(None) };
         let test = &mut self.test;
@@ -353,7 +360,7 @@ impl Exploration {
         }
     }
 
-    fn plan_recoveries(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
+    fn plan_recoveries(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, PlanError> {
         let Some(behaviour) = &mut self.behaviour else { return Ok(None) };
         let entries = self.test.entries(behaviour);
         follow_ups::observe(behaviour, &entries, finished);
@@ -387,7 +394,7 @@ fn resolve_selectors(test: &mut ServiceTest, behaviour: &Behaviour, is_due: fn(&
     }
 }
 
-fn plan_selected(test: &ServiceTest, entries: &[Entry]) -> Result<Plan, String> {
+fn plan_selected(test: &ServiceTest, entries: &[Entry]) -> Result<Plan, PlanError> {
     let mut plan = test.save_and_plan(&super::saved_scenarios(entries))?.plan;
     let unwanted = entries.iter().filter(|entry| !test.selection.may_run(entry));
     plan.unlink_overlaps(&Vec::from_iter(unwanted.map(Entry::planned_id)));
@@ -396,10 +403,10 @@ fn plan_selected(test: &ServiceTest, entries: &[Entry]) -> Result<Plan, String> 
     plan.cells.retain(|cell| scenarios.contains(&cell.scenario));
     if plan.cells.is_empty() {
         if entries.iter().any(|entry| entry.choice == Choice::Skipped) {
-            return Err(String::from("--skip leaves no scenario of this service"));
+            return Err(PlanError::AllSkipped);
         }
         let option = if test.selection.is_last_failed { "--last-failed" } else { "--only" };
-        return Err(format!("{option} matches no scenario of this service"));
+        return Err(PlanError::NoMatch { option });
     }
     Ok(plan.without_unused_units())
 }

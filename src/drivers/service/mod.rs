@@ -7,6 +7,7 @@ mod code_paths;
 mod coverage;
 pub(crate) mod description;
 pub(super) mod discovery;
+mod error;
 mod exploration;
 mod follow_ups;
 mod forecast;
@@ -29,6 +30,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use self::behaviour::Behaviour;
 use self::coverage::save_matrix;
 use self::description::Service;
+use self::error::PlanError;
 use self::exploration::Exploration;
 use self::last_failed::LastFailed;
 pub(crate) use self::matrix::glossary;
@@ -63,9 +65,9 @@ impl ServiceTest {
         let _lock = self.workspace.lock()?;
         let last_failed = self.recall_failures()?;
         self.replace_fail_fast_with_rounds();
-        let draft = self.plan_draft().map_err(Error::Usage)?;
+        let draft = self.plan_draft()?;
         let mut exploration = Exploration::new(self.clone(), &draft.plan);
-        let (fault_free, forecast) = self.first_stage(draft, &last_failed).map_err(Error::Usage)?;
+        let (fault_free, forecast) = self.first_stage(draft, &last_failed)?;
         exploration.last_failed = last_failed;
         let exploration = Arc::new(Mutex::new(exploration));
         let kept_servers = keeper.map(|keeper| &keeper.servers);
@@ -95,11 +97,11 @@ impl ServiceTest {
         &self,
         draft: RunnablePlan,
         last_failed: &LastFailed,
-    ) -> Result<(RunnablePlan, Vec<Unit>), String> {
+    ) -> Result<(RunnablePlan, Vec<Unit>), PlanError> {
         if let Some(old) = &self.service.old_version {
             // The pipeline checks only its first stage, which has none of the new version.
-            planning::secrets::require_variables(&draft.plan)?;
-            programs::check_plan(&draft.plan)?;
+            planning::secrets::require_variables(&draft.plan).map_err(PlanError::setup)?;
+            programs::check_plan(&draft.plan).map_err(PlanError::setup)?;
             return Ok((self.plan_old_fault_free(old)?, Vec::new()));
         }
         let mut forecast = self.first_part(last_failed).forecast(&draft.plan);
@@ -163,18 +165,18 @@ impl ServiceTest {
     }
 
     /// Finds what [`Self::run`] would refuse, but writes and starts nothing.
-    pub(crate) fn check(&self) -> Result<(), String> {
+    pub(crate) fn check(&self) -> Result<(), PlanError> {
         let plan = plan_unsaved(&self.workspace, &self.draft_scenarios()?)?.plan;
         // A job that only validates has no secrets.
         for missing in planning::secrets::missing_variables(&plan) {
             stderr::warn_once(&missing);
         }
         // The files of the programs were checked when the service was described.
-        compose::stacks_of(&plan.units).map(drop).map_err(|refusal| refusal.to_string())
+        compose::stacks_of(&plan.units).map(drop).map_err(PlanError::setup)
     }
 
     /// The id and title of each selected scenario, for typical traffic.
-    pub(crate) fn list(&self) -> Result<Vec<(String, String)>, String> {
+    pub(crate) fn list(&self) -> Result<Vec<(String, String)>, PlanError> {
         let selected =
             self.draft_entries()?.into_iter().filter(|entry| entry.choice == Choice::Selected);
         let scenarios = selected.map(|entry| entry.candidate.scenario);
@@ -196,11 +198,11 @@ impl ServiceTest {
 
     /// Saves and plans the suite for typical traffic. This finds mistakes before any server starts,
     /// and leaves the user a suite even if the fault-free runs fail.
-    pub(crate) fn plan_draft(&self) -> Result<RunnablePlan, String> {
+    pub(crate) fn plan_draft(&self) -> Result<RunnablePlan, PlanError> {
         self.save_and_plan(&self.draft_scenarios()?)
     }
 
-    fn draft_scenarios(&self) -> Result<Vec<Scenario>, String> {
+    fn draft_scenarios(&self) -> Result<Vec<Scenario>, PlanError> {
         let mut scenarios = saved_scenarios(&self.draft_entries()?);
         // If the run ends after its first stage, its only cell is reproduced from this scenario.
         scenarios.push(self.scenarios(&Behaviour::typical(&self.service)).fault_free());
@@ -209,7 +211,7 @@ impl ServiceTest {
 
     /// Saves and plans a suite with as many scenarios as one can have.
     #[cfg(test)]
-    pub(crate) fn plan_largest(&self) -> Result<RunnablePlan, String> {
+    pub(crate) fn plan_largest(&self) -> Result<RunnablePlan, PlanError> {
         let mut behaviour = Behaviour::typical(&self.service);
         let steps = behaviour.normal.steps.clone();
         for nth in 2..=4 {
@@ -247,7 +249,7 @@ impl ServiceTest {
         Some(yaml::suite_with_merges("try", &saved_scenarios(&entries)))
     }
 
-    fn draft_entries(&self) -> Result<Vec<Entry>, String> {
+    fn draft_entries(&self) -> Result<Vec<Entry>, PlanError> {
         let candidates = self.scenarios(&Behaviour::typical(&self.service)).candidates();
         if self.selection.validate(&candidates, &self.service).is_err() {
             // `--only` may name a scenario of an output that is yet to be discovered.
@@ -261,19 +263,18 @@ impl ServiceTest {
     }
 
     /// Plans the saved file, so that `ackproof run` on that file repeats this run.
-    fn save_and_plan(&self, scenarios: &[Scenario]) -> Result<RunnablePlan, String> {
+    fn save_and_plan(&self, scenarios: &[Scenario]) -> Result<RunnablePlan, PlanError> {
         let Workspace { dir, workers, .. } = &self.workspace;
         let mut saved = scenarios.to_vec();
         saved.retain(|scenario| !needs_both_versions(&scenario.id));
-        let files = generated::write(dir, "try", &yaml::suite_with_merges("try", &saved))
-            .map_err(|error| error.to_string())?;
+        let suite = yaml::suite_with_merges("try", &saved);
+        let files = generated::write(dir, "try", &suite).map_err(PlanError::setup)?;
         self.service.save_samples()?;
         if let Some(old) = &self.service.old_version {
             return self.plan_with_old(old, scenarios);
         }
         let planned = planning::plan_files(&files, workers, self.workspace.request());
-        let runnable = planned.map_err(|problems| first_error(&problems))?;
-        self.workspace.apply_cluster(runnable).map_err(|error| error.to_string())
+        on_cluster(&self.workspace, planned)
     }
 
     /// The command that runs the saved suite. Repeating `try` would generate a new one.
@@ -288,19 +289,25 @@ impl ServiceTest {
     }
 }
 
-fn plan_unsaved(workspace: &Workspace, scenarios: &[Scenario]) -> Result<RunnablePlan, String> {
+fn plan_unsaved(workspace: &Workspace, scenarios: &[Scenario]) -> Result<RunnablePlan, PlanError> {
     let suite = yaml::suite_with_merges("try", scenarios);
     let saved_pins = std::fs::read_to_string(workspace.dir.join("pins.yaml")).ok();
     let pins = saved_pins.as_deref().unwrap_or(generated::default_pins());
     let files = [("try.yaml", suite.as_str()), ("pins.yaml", pins)];
     let planned = planning::plan_texts(&files, &workspace.workers, workspace.request());
-    let runnable = planned.map_err(|problems| first_error(&problems))?;
-    workspace.apply_cluster(runnable).map_err(|error| error.to_string())
+    on_cluster(workspace, planned)
 }
 
-fn first_error(problems: &[Problem]) -> String {
-    let error = problems.iter().find(|problem| problem.is_error());
-    error.map(|problem| problem.rendered.to_string()).unwrap_or_default()
+/// Adapts a plan to the workspace's cluster, if any. Only the first error of a suite is reported.
+fn on_cluster(
+    workspace: &Workspace,
+    planned: Result<RunnablePlan, Vec<Problem>>,
+) -> Result<RunnablePlan, PlanError> {
+    let runnable = planned.map_err(|problems| {
+        let error = problems.iter().find(|problem| problem.is_error());
+        PlanError::Setup(error.map(|problem| problem.rendered.to_string()).unwrap_or_default())
+    })?;
+    workspace.apply_cluster(runnable).map_err(PlanError::setup)
 }
 
 /// The saved suite also has the scenarios that `--only`, `--skip` and `--shard` leave out.
@@ -312,12 +319,12 @@ fn saved_scenarios(entries: &[Entry]) -> Vec<Scenario> {
 
 /// The fault-free units that the planner adds to the draft's first scenario. They get a cell of
 /// their own, with that scenario's versions, which is the result if the run ends after this stage.
-fn fault_free_stage(mut plan: Plan) -> Result<Plan, String> {
+fn fault_free_stage(mut plan: Plan) -> Result<Plan, PlanError> {
     discovery::mark_first_runs(&mut plan);
     // The first scenario of an API can be the broker restart, which has no units on a cluster.
     let supported = plan.cells.first().filter(|cell| cell.unsupported.is_none());
     let plain = plan.cell_of_trial(Trial::New, FAULT_FREE);
-    let first_cell = supported.or(plain).ok_or("the generated suite has no cell")?;
+    let first_cell = supported.or(plain).ok_or(PlanError::NoCell)?;
     let mut cell = Cell {
         title: String::from("The service runs without faults"),
         subject: first_cell.baseline.clone(),

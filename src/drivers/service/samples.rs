@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::{fs, io};
 
+use super::error::PlanError;
 use crate::drivers::generated::scenario::KEYS;
 use crate::drivers::generated::{samples_file_name, yaml};
 use crate::suite::program::{ProgramSpec, SampleMessage, sample_for_event};
@@ -198,7 +199,7 @@ impl Samples {
     }
 
     /// Writes the program's `samples_file`, if it has one.
-    pub(crate) fn save(&self, program: &ProgramSpec) -> Result<(), String> {
+    pub(crate) fn save(&self, program: &ProgramSpec) -> Result<(), PlanError> {
         let (Some(file), Some(text)) = (&program.samples_file, &self.file_text) else {
             return Ok(());
         };
@@ -206,7 +207,7 @@ impl Samples {
         if fs::read(file).is_ok_and(|bytes| bytes == text.as_bytes()) {
             return Ok(());
         }
-        let describe = |error: io::Error| format!("cannot write {file}: {error}");
+        let describe = |error: io::Error| PlanError::SamplesNotSaved { file: file.clone(), error };
         if let Some(dir) = Path::new(file).parent() {
             fs::create_dir_all(dir).map_err(describe)?;
         }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::description::Service;
+use super::error::PlanError;
 use super::matrix::names::{self, RECOVERY_PREFIX, START_UP_PREFIX};
 use super::scenarios::{Candidate, without_variant};
 use super::successors::{is_misspelled, nearest, successors, without_number};
@@ -129,9 +130,13 @@ impl Selection {
     }
 
     /// Fails if `--only` or `--skip` has a name that no traffic would lead to.
-    pub(super) fn validate(&self, typical: &[Candidate], service: &Service) -> Result<(), String> {
+    pub(super) fn validate(
+        &self,
+        typical: &[Candidate],
+        service: &Service,
+    ) -> Result<(), PlanError> {
         if !self.only.is_empty() && self.only.iter().all(|selector| self.skips(selector)) {
-            return Err(String::from("--skip leaves out every scenario that --only selects"));
+            return Err(PlanError::SelectionSkipped);
         }
         let typed_only = self.only.iter().filter(|_| !self.is_last_failed);
         for selector in typed_only.chain(&self.skip) {
@@ -140,14 +145,12 @@ impl Selection {
             if !typical.iter().any(|candidate| matches(stem, candidate))
                 && !names::is_possible(stem, service)
             {
-                let advice = match names::missing_option(stem, service) {
-                    Some(option) => format!("add `{option}`"),
-                    None => format!(
-                        "the nearest are {}; `--list` shows the scenarios",
-                        nearest(selector, typical).join(", ")
-                    ),
-                };
-                return Err(format!("unknown scenario `{selector}`: {advice}"));
+                let nearest = nearest(selector, typical);
+                let selector = selector.clone();
+                return Err(match names::missing_option(stem, service) {
+                    Some(option) => PlanError::ScenarioNeedsOption { selector, option },
+                    None => PlanError::UnknownScenario { selector, nearest },
+                });
             }
         }
         Ok(())

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 pub(super) use self::stages::Step;
 use super::description::{REDRIVER, RELAY};
+use super::error::PlanError;
 use super::scenarios::upgrade::direction_of;
 use super::{Behaviour, ServiceTest};
 use crate::drivers::generated::Workspace;
@@ -109,13 +110,13 @@ impl ServiceTest {
     }
 
     /// The old version's cluster or broker version replaces either of the new one.
-    fn workspace_of(&self, old: &OldVersion) -> Result<Workspace, String> {
+    fn workspace_of(&self, old: &OldVersion) -> Result<Workspace, PlanError> {
         let mut workspace = Workspace { pins: old.pins.clone(), ..self.workspace.clone() };
         let broker = self.service.broker;
         let is_of_broker = |pin: &String| pin::is_of_broker(pin, broker);
         if let Some(path) = &old.cluster {
             workspace.pins.retain(|pin| !is_of_broker(pin));
-            return workspace.with_cluster(Some(path), broker).map_err(|error| error.to_string());
+            return workspace.with_cluster(Some(path), broker).map_err(PlanError::setup);
         }
         if old.pins.iter().any(is_of_broker) {
             workspace.cluster = None;
@@ -124,7 +125,11 @@ impl ServiceTest {
     }
 
     /// Plans these scenarios on the old version, after the one without a fault.
-    fn plan_on_old(&self, old: &OldVersion, wanted: &[Scenario]) -> Result<RunnablePlan, String> {
+    fn plan_on_old(
+        &self,
+        old: &OldVersion,
+        wanted: &[Scenario],
+    ) -> Result<RunnablePlan, PlanError> {
         let fault_free = self.scenarios(&Behaviour::typical(&self.service)).fault_free();
         let mut scenarios = [&[fault_free], wanted].concat();
         for scenario in &mut scenarios {
@@ -133,12 +138,12 @@ impl ServiceTest {
         let workspace = self.workspace_of(old)?;
         let planned = super::plan_unsaved(&workspace, &scenarios);
         let RunnablePlan { plan, manifests } =
-            planned.map_err(|error| format!("the old version: {error}"))?;
+            planned.map_err(|error| PlanError::OldVersion(Box::new(error)))?;
         Ok(RunnablePlan { plan: plan.into_trial(Trial::Old, Renewed::AllUnits), manifests })
     }
 
     /// The first stage, which shows that the old version works, and discovers its names.
-    pub(super) fn plan_old_fault_free(&self, old: &OldVersion) -> Result<RunnablePlan, String> {
+    pub(super) fn plan_old_fault_free(&self, old: &OldVersion) -> Result<RunnablePlan, PlanError> {
         let mut runnable = self.plan_on_old(old, &[])?;
         super::discovery::mark_first_runs(&mut runnable.plan);
         Ok(runnable)
@@ -149,7 +154,7 @@ impl ServiceTest {
         &self,
         old: &OldVersion,
         scenarios: &[Scenario],
-    ) -> Result<RunnablePlan, String> {
+    ) -> Result<RunnablePlan, PlanError> {
         let mut runnable = super::plan_unsaved(&self.workspace, scenarios)?;
         let mut mixed = scenarios.to_vec();
         mixed.retain(|scenario| needs_both_versions(&scenario.id));

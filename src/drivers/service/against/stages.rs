@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::OldVersion;
 use crate::drivers::pipeline::stages::FinishedStages;
+use crate::drivers::service::error::PlanError;
 use crate::drivers::service::exploration::Exploration;
 use crate::names::Outcome;
 use crate::plan::trial::{FAULT_FREE, Renewed, Trial};
@@ -52,7 +53,7 @@ impl Exploration {
     pub(in crate::drivers::service) fn plan_stage(
         &mut self,
         finished: &FinishedStages,
-    ) -> Result<Option<Plan>, String> {
+    ) -> Result<Option<Plan>, PlanError> {
         loop {
             let next = self.plan_step(finished)?;
             // An empty stage would only save and load the plan again.
@@ -62,7 +63,7 @@ impl Exploration {
         }
     }
 
-    fn plan_step(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
+    fn plan_step(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, PlanError> {
         let Some(old) = self.test.service.old_version.clone() else {
             return self.plan_next_with_reuse(finished);
         };
@@ -100,7 +101,7 @@ impl Exploration {
         Some(plan)
     }
 
-    fn plan_second_round(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
+    fn plan_second_round(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, PlanError> {
         if !self.test.selection.is_first_round || !self.has_scenarios() {
             return Ok(None);
         }
@@ -122,7 +123,7 @@ impl Exploration {
         &mut self,
         old: &OldVersion,
         finished: &FinishedStages,
-    ) -> Result<Option<Plan>, String> {
+    ) -> Result<Option<Plan>, PlanError> {
         if self.discovery.after_fault_free_runs(finished, &mut self.test.service)?
             || self.aim_at_old_version(finished)
         {
@@ -153,7 +154,7 @@ impl Exploration {
         &mut self,
         old: &OldVersion,
         finished: &FinishedStages,
-    ) -> Result<Option<Plan>, String> {
+    ) -> Result<Option<Plan>, PlanError> {
         let mut problems = finished.judge(is_new);
         problems.retain(|(_, report)| may_be_regression(report));
         if problems.is_empty() {
@@ -183,7 +184,7 @@ impl Exploration {
         &self,
         problems: &[(Cell, CellReport)],
         finished: &FinishedStages,
-    ) -> Result<Plan, String> {
+    ) -> Result<Plan, PlanError> {
         let mut plan = finished.plan.clone();
         let alone = |cell: &Cell| finished.plan.with_cells(|other| other.id == cell.id);
         for (old_cell, old_report) in finished.judge(|cell| cell.trial() == Trial::Old) {

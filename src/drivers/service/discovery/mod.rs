@@ -16,6 +16,7 @@ pub(in crate::drivers) use self::replanning::{Repeat, mark_first_runs};
 use self::rules::Rules;
 use self::usage::Usage;
 use super::description::Service;
+use super::error::PlanError;
 use crate::checks::state::error_topics::purpose_of;
 use crate::drivers::pipeline::options::ProgressOutput;
 use crate::drivers::pipeline::stages::FinishedStages;
@@ -59,7 +60,7 @@ impl Discovery {
         &mut self,
         finished: &FinishedStages,
         service: &mut Service,
-    ) -> Result<bool, String> {
+    ) -> Result<bool, PlanError> {
         self.read_new_units(finished);
         let mut cells = finished.plan.cells.iter();
         let Some(usage) = cells.find_map(|cell| self.usage_by_unit.get(&cell.baseline)) else {
@@ -75,10 +76,7 @@ impl Discovery {
         let has_new_subscriptions = subscriptions::learn(service, usage, &self.rules);
         let group = self.rules.names.source_group();
         if usage.share_groups.iter().any(|name| name == group || has_new_subscriptions) {
-            return Err(String::from(
-                "the service is a Kafka share consumer: test it in a suite, with `subscription: \
-                 share_group`",
-            ));
+            return Err(PlanError::ShareConsumer);
         }
         self.ordinary_usage = usage.clone();
         let has_new_names = self.update(service, has_new_subscriptions)?;
@@ -136,7 +134,7 @@ impl Discovery {
         &mut self,
         finished: &FinishedStages,
         service: &mut Service,
-    ) -> Result<bool, String> {
+    ) -> Result<bool, PlanError> {
         let mut units = self.read_new_units(finished);
         // Of two DLQs, the suite gets the one for valid events.
         units.sort_by_key(|unit| (!unit.is_reference(), unit.has_bad_message()));
@@ -169,16 +167,13 @@ impl Discovery {
         &mut self,
         service: &mut Service,
         has_new_subscriptions: bool,
-    ) -> Result<bool, String> {
+    ) -> Result<bool, PlanError> {
         if self.rules.names == Names::of(&service.consumer) && !has_new_subscriptions {
             return Ok(false);
         }
         self.revision += 1;
         if self.revision > MAX_REVISIONS {
-            return Err(format!(
-                "the service uses other topics in each run ({}): give them fixed names",
-                self.summary().settings()
-            ));
+            return Err(PlanError::ChangingTopics { settings: self.summary().settings() });
         }
         self.rules.names.clone().apply_to(&mut service.consumer);
         if self.progress != ProgressOutput::Nothing {

@@ -26,7 +26,8 @@ use std::sync::{Mutex, PoisonError};
 
 use regex::Regex;
 
-use self::error::{Problem, SchemaError};
+use self::error::Problem;
+pub(crate) use self::error::SchemaError;
 use self::files::{Folder, SqlFile};
 use self::tools::Tool;
 use self::warning::{Fallback, Warning};

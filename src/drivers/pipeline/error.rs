@@ -1,0 +1,31 @@
+//! The reasons why a run that has claimed its output directory ends without a verdict.
+
+use std::io;
+
+use crate::env::EnvError;
+use crate::saved::EvidenceError;
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum RunError {
+    /// A mismatch under `--locked`, or a cluster that cannot be used.
+    #[error("{0}")]
+    Prerequisite(String),
+    #[error(transparent)]
+    Environment(#[from] EnvError),
+    #[error(transparent)]
+    ProgressDisplay(#[from] tokio::task::JoinError),
+    #[error(transparent)]
+    SavePlan(EvidenceError),
+    #[error("cannot save the run record, so there is no verdict: {0}; fix this and run again")]
+    SaveRecord(EvidenceError),
+    #[error("cannot set the previous run aside: {0}")]
+    SetPreviousAside(io::Error),
+    #[error("cannot remove the previous run: {0}")]
+    RemovePrevious(io::Error),
+    #[error("cannot restore the previous run: {0}")]
+    RestorePrevious(io::Error),
+    #[error("cannot judge: {0}")]
+    Judge(EvidenceError),
+    #[error("cannot write reports: {0}")]
+    WriteReports(io::Error),
+}

@@ -1,0 +1,54 @@
+//! The reasons why the scenarios of a service cannot be planned.
+
+use std::{fmt, io};
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PlanError {
+    /// A problem with the suite, the cluster or a program, as the module that found it words it.
+    #[error("{0}")]
+    Setup(String),
+    #[error("the old version: {0}")]
+    OldVersion(Box<PlanError>),
+    #[error("cannot write {file}: {error}")]
+    SamplesNotSaved { file: String, error: io::Error },
+    #[error("the generated suite has no cell")]
+    NoCell,
+    #[error("--skip leaves out every scenario that --only selects")]
+    SelectionSkipped,
+    #[error("--skip leaves no scenario of this service")]
+    AllSkipped,
+    #[error("{option} matches no scenario of this service")]
+    NoMatch { option: &'static str },
+    #[error("unknown scenario `{selector}`: add `{option}`")]
+    ScenarioNeedsOption { selector: String, option: &'static str },
+    #[error(
+        "unknown scenario `{selector}`: the nearest are {}; `--list` shows the scenarios",
+        .nearest.join(", ")
+    )]
+    UnknownScenario { selector: String, nearest: Vec<String> },
+    #[error(
+        "the service is a Kafka share consumer: test it in a suite, with `subscription: \
+         share_group`"
+    )]
+    ShareConsumer,
+    #[error("the service uses other topics in each run ({settings}): give them fixed names")]
+    ChangingTopics { settings: String },
+}
+
+impl PlanError {
+    pub(super) fn setup(problem: impl fmt::Display) -> Self {
+        Self::Setup(problem.to_string())
+    }
+}
+
+impl From<PlanError> for crate::drivers::Error {
+    fn from(error: PlanError) -> Self {
+        Self::Usage(error.to_string())
+    }
+}
+
+impl From<PlanError> for String {
+    fn from(error: PlanError) -> Self {
+        error.to_string()
+    }
+}
