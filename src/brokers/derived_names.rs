@@ -1,5 +1,8 @@
-//! The values of `{topic}` and `{group}`. A service that is given `{group}` may join another group,
-//! such as `{group}-server`. [`UnitNames`] has the group that it joins.
+//! Fills the placeholders `{topic}` and `{group}` in a service's settings with a unit's own names.
+//!
+//! A service may derive its consumer group from the value that it is given: with `{group}` set to
+//! `g1`, it joins `g1-server`. [`UnitNames`] stores the joined group, because the runner reads its
+//! offsets. This module works back from that name to the value of `{group}`.
 
 use super::UnitNames;
 use crate::names::Role;

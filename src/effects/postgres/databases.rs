@@ -1,7 +1,9 @@
-//! Gives a service the databases and users that it asks for, and audits each of those databases.
+//! Supports services that connect to PostgreSQL with database or user names of their own, instead
+//! of those that the runner passes. Each such database and user is provided when the service asks
+//! for it, and writes to that database are audited like those to the unit's main one.
 //!
-//! The names of a project's own server stay as they are. Any other name is replaced by one of the
-//! unit's, so that units with hard-coded names can share a server.
+//! On the project's own server, the names stay as they are. Elsewhere each is mapped to a name that
+//! is unique to the unit, so that units with hard-coded names can share a server.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,9 +1,12 @@
-//! Uses free job slots while a fault-free run waits out its settle time: units that are compared
-//! with it start early, even if only a forecast has them.
+//! Starts units of a service speculatively, to shorten a run.
 //!
-//! Such an attempt becomes the unit's run if an identical unit is planned, and the fault-free runs
-//! confirm what it assumed (see `run::references`). Otherwise it leaves no trace. Its own result
-//! has no part in that decision.
+//! A unit normally waits for the fault-free runs that it is compared with. Those end with an idle
+//! wait for late effects (the settle time). During that wait, a free job slot can already run the
+//! unit, even if the driver has only predicted it and not planned it yet. That is a head start.
+//!
+//! The early attempt counts as the unit's run if an identical unit is planned, and the fault-free
+//! runs show nothing that it needed to know at its start (see `run::references`). Otherwise its
+//! history and logs are deleted. Whether it passed or failed has no part in that decision.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
