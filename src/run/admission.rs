@@ -37,8 +37,8 @@ pub(super) struct Admission {
     locks: Mutex<BTreeMap<String, Arc<RwLock<()>>>>,
     /// How many copies of a shared broker the pending units may use besides it.
     extra_brokers: AtomicUsize,
-    /// The commands of the services whose fault-free runs showed no fixed listening port.
-    without_fixed_port: Mutex<BTreeSet<String>>,
+    /// By the command of a service, whether its fault-free runs listened on a fixed port.
+    fixed_ports: Mutex<BTreeMap<String, bool>>,
     /// By the command of a redriver that has run, whether its group has a fixed name.
     redrive_groups: Mutex<BTreeMap<String, bool>>,
 }
@@ -79,8 +79,8 @@ impl Admission {
         self.extra_brokers.fetch_max(worthwhile.min(jobs.saturating_sub(1)), Ordering::Relaxed);
     }
 
-    /// Lets these units overtake the waiting ones. A first fault-free run among them also starts
-    /// beside another, so the caller must expect no fixed port.
+    /// Lets these units overtake the waiting ones. A fault-free run among them also starts beside
+    /// another, unless its service is known to have a fixed port.
     pub(super) fn mark_urgent(&self, units: &[Unit]) {
         self.urgent().extend(units.iter().map(|unit| unit.id.clone()));
     }
@@ -97,14 +97,14 @@ impl Admission {
     /// All workloads of a service have the same ports, so one pair of fault-free runs is enough.
     pub(super) fn learn_ports(&self, finished: &[Unit], out: &Path) {
         for unit in finished.iter().filter(|unit| unit.is_reference()) {
-            let is_unknown = |command: &String| !self.without_fixed_port().contains(command);
-            let Some(command) = command_of(unit).filter(is_unknown) else { continue };
+            let may_be_fixed = |command: &String| self.fixed_ports().get(command) != Some(&false);
+            let Some(command) = command_of(unit).filter(may_be_fixed) else { continue };
             // The second run of a pair refers to the first.
             let mut references = fault_free_runs(unit, out);
             let own_path = out.join(unit.history_path());
             references.extend(History::read_global(&own_path).ok());
-            if references.len() == 2 && fixed_port(&references).is_none() {
-                self.without_fixed_port().insert(command);
+            if references.len() == 2 {
+                self.fixed_ports().insert(command, fixed_port(&references).is_some());
             }
         }
     }
@@ -133,9 +133,8 @@ impl Admission {
         guard.exclusive.extend(self.lock_unknown_redriver(unit).await);
         if let Some(command) = command_of(unit) {
             let may_have_fixed_port = unit.is_reference()
-                && !is_urgent
                 && unit.programs().any(|program| !program.is_compose_service())
-                && !self.without_fixed_port().contains(&command);
+                && self.fixed_ports().get(&command).copied().unwrap_or(!is_urgent);
             if runs_alone || may_have_fixed_port {
                 guard.exclusive.push(self.named_lock(command).write_owned().await);
             }
@@ -251,8 +250,8 @@ impl Admission {
         select_all(claims).await.0
     }
 
-    fn without_fixed_port(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.without_fixed_port.lock().unwrap_or_else(PoisonError::into_inner)
+    fn fixed_ports(&self) -> MutexGuard<'_, BTreeMap<String, bool>> {
+        self.fixed_ports.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn named_lock(&self, name: String) -> Arc<RwLock<()>> {
@@ -345,3 +344,6 @@ pub(crate) fn fixed_port(histories: &[History]) -> Option<u16> {
     let second_ports = listening_ports(histories.get(1)?)?;
     first_ports.into_iter().find(|port| second_ports.contains(port))
 }
+
+#[cfg(test)]
+mod tests;

@@ -191,3 +191,14 @@ fn a_running_stage_judges_a_cell_without_waiting_for_its_control() {
         assert!(finished.with_cells(|_| false).is_running());
     }
 }
+
+#[test]
+fn a_history_that_is_still_being_written_is_no_evidence() {
+    let (_runs, _, finished) = saved_try("try-pass");
+    let cell = &finished.plan.cells[0];
+    assert!(finished.has_passed(cell));
+    let history = fs::read_to_string(subject_file(&finished)).unwrap();
+    let (without_seal, _) = history.trim_end().rsplit_once('\n').unwrap();
+    fs::write(subject_file(&finished), without_seal).unwrap();
+    assert!(!finished.has_passed(cell) && !finished.has_failed(cell));
+}
