@@ -5,10 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::future::select_all;
+use parking_lot::Mutex;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 
 use super::capacity::Machine;
@@ -82,11 +83,7 @@ impl Admission {
     /// Lets these units overtake the waiting ones. A fault-free run among them also starts beside
     /// another, unless its service is known to have a fixed port.
     pub(super) fn mark_urgent(&self, units: &[Unit]) {
-        self.urgent().extend(units.iter().map(|unit| unit.id.clone()));
-    }
-
-    fn urgent(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.urgent.lock().unwrap_or_else(PoisonError::into_inner)
+        self.urgent.lock().extend(units.iter().map(|unit| unit.id.clone()));
     }
 
     /// Lets the units start that wait for this one.
@@ -97,14 +94,15 @@ impl Admission {
     /// All workloads of a service have the same ports, so one pair of fault-free runs is enough.
     pub(super) fn learn_ports(&self, finished: &[Unit], out: &Path) {
         for unit in finished.iter().filter(|unit| unit.is_reference()) {
-            let may_be_fixed = |command: &String| self.fixed_ports().get(command) != Some(&false);
+            let may_be_fixed =
+                |command: &String| self.fixed_ports.lock().get(command) != Some(&false);
             let Some(command) = command_of(unit).filter(may_be_fixed) else { continue };
             // The second run of a pair refers to the first.
             let mut references = fault_free_runs(unit, out);
             let own_path = out.join(unit.history_path());
             references.extend(History::read_global(&own_path).ok());
             if references.len() == 2 {
-                self.fixed_ports().insert(command, fixed_port(&references).is_some());
+                self.fixed_ports.lock().insert(command, fixed_port(&references).is_some());
             }
         }
     }
@@ -116,7 +114,7 @@ impl Admission {
         priority: usize,
         out: &Path,
     ) -> AdmissionGuard<'_> {
-        let is_urgent = self.urgent().contains(&unit.id);
+        let is_urgent = self.urgent.lock().contains(&unit.id);
         let priority = if is_urgent { priority } else { ORDINARY_PRIORITY + priority };
         let mut guard = AdmissionGuard {
             broker_copy: 0,
@@ -134,7 +132,7 @@ impl Admission {
         if let Some(command) = command_of(unit) {
             let may_have_fixed_port = unit.is_reference()
                 && unit.programs().any(|program| !program.is_compose_service())
-                && self.fixed_ports().get(&command).copied().unwrap_or(!is_urgent);
+                && self.fixed_ports.lock().get(&command).copied().unwrap_or(!is_urgent);
             if runs_alone || may_have_fixed_port {
                 guard.exclusive.push(self.named_lock(command).write_owned().await);
             }
@@ -189,24 +187,21 @@ impl Admission {
 
     pub(super) fn note_redrive_group(&self, unit: &Unit, is_fixed: bool) {
         if let Some(command) = redrive_command(unit) {
-            *self.redrive_groups().entry(command).or_default() |= is_fixed;
+            *self.redrive_groups.lock().entry(command).or_default() |= is_fixed;
         }
-    }
-
-    fn redrive_groups(&self) -> MutexGuard<'_, BTreeMap<String, bool>> {
-        self.redrive_groups.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The units of a redriver run one at a time, until one of them has shown its group.
     async fn lock_unknown_redriver(&self, unit: &Unit) -> Option<OwnedRwLockWriteGuard<()>> {
         let command = redrive_command(unit)?;
         let lock = self.named_lock(format!("redriver {command}")).write_owned().await;
-        let is_known = self.redrive_groups().contains_key(&command);
+        let is_known = self.redrive_groups.lock().contains_key(&command);
         (!is_known).then_some(lock)
     }
 
     fn claims_broker(&self, unit: &Unit) -> bool {
-        let has_fixed_group = |command: String| self.redrive_groups().get(&command) == Some(&true);
+        let has_fixed_group =
+            |command: String| self.redrive_groups.lock().get(&command) == Some(&true);
         needs_broker_to_itself(unit) || redrive_command(unit).is_some_and(has_fixed_group)
     }
 
@@ -250,12 +245,8 @@ impl Admission {
         select_all(claims).await.0
     }
 
-    fn fixed_ports(&self) -> MutexGuard<'_, BTreeMap<String, bool>> {
-        self.fixed_ports.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn named_lock(&self, name: String) -> Arc<RwLock<()>> {
-        let mut locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut locks = self.locks.lock();
         Arc::clone(locks.entry(name).or_default())
     }
 }

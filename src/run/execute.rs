@@ -12,11 +12,12 @@ mod unit_task;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::task::JoinSet;
 
@@ -170,16 +171,8 @@ impl SharedState {
         self.costly_slots.as_ref().filter(|_| unit.is_costly_script()).unwrap_or(&self.job_slots)
     }
 
-    fn checkpoint(&self) -> MutexGuard<'_, Checkpoint> {
-        self.checkpoint.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn spent_databases(&self) -> MutexGuard<'_, Vec<UnitDatabase>> {
-        self.spent_databases.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     async fn drop_spent_databases(&self) {
-        let databases = std::mem::take(&mut *self.spent_databases());
+        let databases = std::mem::take(&mut *self.spent_databases.lock());
         let mut removals = Vec::new();
         for database in &databases {
             removals.push(database.remove());
@@ -192,7 +185,7 @@ impl SharedState {
     }
 
     fn snapshot(&self) -> Checkpoint {
-        self.checkpoint().clone()
+        self.checkpoint.lock().clone()
     }
 
     fn is_cancelled(&self) -> bool {
@@ -266,7 +259,7 @@ pub(crate) async fn execute_with_checkpoints(
         kept.take_back(&servers).await;
     }
     let (server_runs, ()) = tokio::join!(shut_down(&servers, &logs), shared.sandboxes.shut_down());
-    let unit_runs = std::mem::take(&mut shared.checkpoint().units);
+    let unit_runs = std::mem::take(&mut shared.checkpoint.lock().units);
     let workers = worker_runs(&shared, &units, &unit_runs);
     // This error is returned only now, after the servers were removed.
     planned?;
@@ -373,7 +366,7 @@ fn worker_runs(
     units: &[Unit],
     unit_runs: &BTreeMap<String, UnitRun>,
 ) -> Vec<WorkerRun> {
-    let peak_kib = shared.peak_kib.lock().unwrap_or_else(PoisonError::into_inner);
+    let peak_kib = shared.peak_kib.lock();
     let mut runs = Vec::new();
     for (name, build) in &shared.setup.workers {
         let Ok(worker) = build else { continue };

@@ -1,9 +1,10 @@
 //! Turns SIGINT, SIGTERM and SIGHUP into a request to stop. The process does not exit here, so that
 //! servers are removed and reports are written first.
 
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::OnceLock;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::containers::cleanup::{CleanupScope, remove_dead_runs};
@@ -17,7 +18,7 @@ static REACTION: Mutex<&str> = Mutex::new("");
 
 /// Becomes true at the first signal. Each signal prints `reaction` to standard error.
 pub fn on_signal(reaction: &'static str) -> watch::Receiver<bool> {
-    *REACTION.lock().unwrap_or_else(PoisonError::into_inner) = reaction;
+    *REACTION.lock() = reaction;
     let sender = INTERRUPTED.get_or_init(|| {
         tokio::spawn(listen());
         watch::Sender::new(false)
@@ -42,7 +43,7 @@ async fn listen() {
             _ = terminate.recv() => {}
             _ = hangup.recv() => {}
         }
-        let reaction = *REACTION.lock().unwrap_or_else(PoisonError::into_inner);
+        let reaction = *REACTION.lock();
         stderr::message(&format!("interrupted: {reaction} …"));
         if let Some(sender) = INTERRUPTED.get() {
             sender.send_replace(true);

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::Mutex;
 
 use super::output_dir::planned_histories;
 use super::witnesses::awaited_ids;
@@ -54,13 +55,9 @@ impl LiveVerdicts {
         Self { out: out.to_owned(), run, state: Mutex::default() }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Judges the cells of this plan from now on. Units that have already ended still count.
     pub(super) fn follow(&self, plan: Plan) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.histories = planned_histories(&self.out, &plan);
         // A cell that is repeated gets another verdict.
         state.reported_cells.retain(|reported| {
@@ -74,19 +71,25 @@ impl LiveVerdicts {
 
     /// A rough duration of each unit of the plan, by id.
     pub(super) fn planned_ms(&self) -> BTreeMap<String, u64> {
-        let state = self.state();
+        let state = self.state.lock();
         let units = state.plan.iter().flat_map(|plan| &plan.units);
         units.map(|unit| (unit.id.clone(), expected_wait_ms(unit))).collect()
     }
 
     /// The number of cells that get a verdict.
     pub(super) fn total(&self) -> usize {
-        self.state().plan.iter().flat_map(|plan| &plan.cells).filter(|cell| is_shown(cell)).count()
+        self.state
+            .lock()
+            .plan
+            .iter()
+            .flat_map(|plan| &plan.cells)
+            .filter(|cell| is_shown(cell))
+            .count()
     }
 
     /// What `try` calls a unit. One with a head start is not in the plan yet.
     pub(super) fn unit_name(&self, id: &str) -> String {
-        let state = self.state();
+        let state = self.state.lock();
         let mut cells = state.plan.iter().flat_map(|plan| &plan.cells);
         if let Some(cell) = cells.find(|cell| cell.subject == id) {
             return display_name(cell).to_owned();
@@ -102,7 +105,7 @@ impl LiveVerdicts {
 
     /// The verdicts that were waiting only for this unit. This reads histories, so it blocks.
     pub(super) fn unit_ended(&self, unit: &str, took_ms: u64) -> Vec<CellVerdict> {
-        self.state().ended_units.insert(unit.to_owned(), took_ms);
+        self.state.lock().ended_units.insert(unit.to_owned(), took_ms);
         self.new_verdicts(Some(unit))
     }
 
@@ -113,12 +116,12 @@ impl LiveVerdicts {
 
     /// Each with the units that it had then.
     pub(super) fn passed_cells(&self) -> Vec<Cell> {
-        self.state().passed_cells.clone()
+        self.state.lock().passed_cells.clone()
     }
 
     /// Judges the cells that need this unit, or else all cells.
     fn new_verdicts(&self, unit: Option<&str>) -> Vec<CellVerdict> {
-        let mut guard = self.state();
+        let mut guard = self.state.lock();
         let state = &mut *guard;
         let Some(plan) = &state.plan else { return Vec::new() };
         let cells: Vec<&Cell> = plan.cells.iter().filter(|cell| is_shown(cell)).collect();

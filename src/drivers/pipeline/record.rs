@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 use super::error::RunError;
 use super::options::KnownDeviations;
@@ -79,11 +80,11 @@ impl<'a> RecordWriter<'a> {
     }
 
     pub(super) fn set_plan_sha256(&self, sha256: String) {
-        *self.plan_sha256.lock().unwrap_or_else(PoisonError::into_inner) = sha256;
+        *self.plan_sha256.lock() = sha256;
     }
 
     fn current(&self) -> RunRecord {
-        let plan_sha256 = self.plan_sha256.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let plan_sha256 = self.plan_sha256.lock().clone();
         RunRecord { plan_sha256, duration_ms: millis(self.epoch.elapsed()), ..self.initial.clone() }
     }
 

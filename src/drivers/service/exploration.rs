@@ -1,8 +1,9 @@
 //! Plans each stage of `try` from the histories of the stages before it.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 use super::against::Step;
 use super::behaviour::Behaviour;
@@ -67,15 +68,15 @@ pub(super) struct Exploration {
 
 impl Guide for Mutex<Exploration> {
     fn has_scenarios(&self) -> bool {
-        self.lock().unwrap_or_else(PoisonError::into_inner).has_scenarios()
+        self.lock().has_scenarios()
     }
 
     fn has_failed(&self) -> bool {
-        self.lock().unwrap_or_else(PoisonError::into_inner).fails_without_faults
+        self.lock().fails_without_faults
     }
 
     fn scenarios(&self, group: ScenarioGroup) -> BTreeSet<String> {
-        let exploration = self.lock().unwrap_or_else(PoisonError::into_inner);
+        let exploration = self.lock();
         let Exploration { test, behaviour, last_failed, .. } = &*exploration;
         let entries = behaviour.iter().flat_map(|behaviour| test.entries(behaviour));
         let members = entries.filter(|entry| match group {

@@ -25,7 +25,9 @@ mod successors;
 mod unreached;
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use self::behaviour::Behaviour;
 use self::coverage::save_matrix;
@@ -77,17 +79,15 @@ impl ServiceTest {
         let explored = Arc::clone(&exploration);
         let pipeline = Pipeline::new(&fault_free, &self.workspace.options, self.run_command());
         let run = Pipeline { guide: Some(&*exploration), shortcuts, ..pipeline }
-            .with_service_facts(move || {
-                explored.lock().unwrap_or_else(PoisonError::into_inner).facts()
-            })
+            .with_service_facts(move || explored.lock().facts())
             .with_stages("cannot plan the scenarios", move |finished| {
-                shared.lock().unwrap_or_else(PoisonError::into_inner).plan_stage(finished)
+                shared.lock().plan_stage(finished)
             })
             .run()
             .await?;
 
         save_matrix(&self.workspace.dir, &run);
-        exploration.lock().unwrap_or_else(PoisonError::into_inner).remember_failures(&run.report);
+        exploration.lock().remember_failures(&run.report);
         Ok(run)
     }
 

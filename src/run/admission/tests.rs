@@ -18,7 +18,7 @@ fn references() -> (TempDir, [Unit; 3]) {
 
 fn knowing_ports(unit: &Unit, is_fixed: Option<bool>) -> Admission {
     let admission = Admission::default();
-    admission.fixed_ports().extend(command_of(unit).zip(is_fixed));
+    admission.fixed_ports.lock().extend(command_of(unit).zip(is_fixed));
     admission
 }
 

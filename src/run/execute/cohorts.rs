@@ -1,9 +1,10 @@
 //! Groups the scripts with server-wide steps into cohorts. A cohort is admitted as a whole, with
 //! the server to itself and a job slot for each member, so no member waits for one that cannot run.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::SharedState;
@@ -57,7 +58,7 @@ impl Cohorts {
             let member = waiting.cohort.join(index, jobs.max(1))?;
             Some(Membership { member, server: waiting.server.clone() })
         };
-        let mut cohorts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cohorts = self.0.lock();
         cohorts.retain(|waiting| waiting.server.borrow().is_none());
         let mut matching = cohorts
             .iter()

@@ -9,11 +9,12 @@
 //! history and logs are deleted. Whether it passed or failed has no part in that decision.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::sync::{RwLock, SemaphorePermit, watch};
 use tokio::task::JoinHandle;
@@ -77,20 +78,16 @@ impl HeadStart {
 }
 
 impl HeadStarts {
-    fn unclaimed(&self) -> MutexGuard<'_, BTreeMap<String, Attempt>> {
-        self.unclaimed.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn running_beside(&self, unit: &Unit) -> Option<Arc<RwLock<()>>> {
         let first_run = references::ids_of(unit).first()?;
-        let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut running = self.running.lock();
         Some(Arc::clone(running.entry(first_run.clone()).or_default()))
     }
 }
 
 /// Offers a head start to each of these units that can have one.
 pub(super) fn offer(shared: &Arc<SharedState>, units: &[Unit]) {
-    let mut unclaimed = shared.head_starts.unclaimed();
+    let mut unclaimed = shared.head_starts.unclaimed.lock();
     // A schedule needs the footprints of the finished runs from its first step on.
     for unit in units.iter().filter(|unit| unit.schedule().is_none()) {
         if shared.references.are_undecided(unit) && admission::can_start_early(unit) {
@@ -100,7 +97,7 @@ pub(super) fn offer(shared: &Arc<SharedState>, units: &[Unit]) {
 }
 
 pub(super) async fn discard_unclaimed(shared: &SharedState) {
-    let attempts = std::mem::take(&mut *shared.head_starts.unclaimed());
+    let attempts = std::mem::take(&mut *shared.head_starts.unclaimed.lock());
     join_all(attempts.into_values().map(|attempt| attempt.discard(shared))).await;
 }
 
@@ -111,7 +108,7 @@ pub(super) async fn claim(
     unit: &Unit,
     started: ProgressEvent,
 ) -> Option<Recorded> {
-    let mut attempt = shared.head_starts.unclaimed().remove(&unit.id);
+    let mut attempt = shared.head_starts.unclaimed.lock().remove(&unit.id);
     let is_confirmed = shared.references.wait_for_confirmation(unit).await;
     if let Some(void) = attempt.take_if(|attempt| !is_confirmed || attempt.unit != *unit) {
         void.discard(shared).await;

@@ -85,8 +85,8 @@ impl Drop for UnitEnd<'_> {
 }
 
 fn note_ended(shared: &SharedState, id: &str, unit_run: UnitRun, ending: &UnitEnding) {
-    shared.checkpoint().units.insert(id.to_owned(), unit_run);
-    shared.checkpoint().has_result |= matches!(ending, UnitEnding::Recorded);
+    shared.checkpoint.lock().units.insert(id.to_owned(), unit_run);
+    shared.checkpoint.lock().has_result |= matches!(ending, UnitEnding::Recorded);
     if (shared.setup.after_unit)(id) == NextAction::StartNoMore {
         shared.start_no_more.send_replace(true);
     }

@@ -2,10 +2,11 @@
 //! them, and they and the call workers stay for later units.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::sync::{RwLock, Semaphore};
 
 use super::checkpoint::Checkpoint;
@@ -48,13 +49,9 @@ impl Executor {
         Ok(Self { shared, logs, next_index: AtomicUsize::new(0), uses: Mutex::default() })
     }
 
-    fn uses(&self) -> MutexGuard<'_, BTreeMap<Lease, ServerUse>> {
-        self.uses.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn with_use<T>(&self, lease: &Lease, access: impl FnOnce(&mut ServerUse) -> T) -> T {
         let unused = || ServerUse { lock: Arc::default(), last_used: None, failures: 0 };
-        access(self.uses().entry(lease.clone()).or_insert_with(unused))
+        access(self.uses.lock().entry(lease.clone()).or_insert_with(unused))
     }
 
     /// Runs a unit with a new id, and returns its entries for a run record.
@@ -84,7 +81,7 @@ impl Executor {
     }
 
     fn take_entries(&self, unit: &Unit) -> Checkpoint {
-        let mut all = self.shared.checkpoint();
+        let mut all = self.shared.checkpoint.lock();
         let mut taken = Checkpoint::default();
         taken.units.extend(all.units.remove_entry(&unit.id));
         for key in unit.used_servers() {
@@ -119,7 +116,7 @@ impl Executor {
 
     async fn remove_idle(&self) {
         let mut idle = Vec::new();
-        for (lease, server) in self.uses().iter() {
+        for (lease, server) in self.uses.lock().iter() {
             if server.last_used.is_some_and(|time| time.elapsed() > MAX_IDLE_TIME)
                 && let Ok(guard) = Arc::clone(&server.lock).try_write_owned()
             {

@@ -95,7 +95,7 @@ async fn grow(
 }
 
 fn unfinished_ids(shared: &SharedState, units: &[Unit]) -> BTreeSet<String> {
-    let checkpoint = shared.checkpoint();
+    let checkpoint = shared.checkpoint.lock();
     let unfinished = units.iter().filter(|unit| !checkpoint.units.contains_key(&unit.id));
     unfinished.map(|unit| unit.id.clone()).collect()
 }

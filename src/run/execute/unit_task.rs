@@ -253,7 +253,7 @@ impl UnitTask<'_> {
         if unit.database_lease == LeaseKind::Own && private_use.is_none() {
             dedicated.push(Arc::clone(&database));
         }
-        shared.checkpoint().add_servers([&*server, &*database]);
+        shared.checkpoint.lock().add_servers([&*server, &*database]);
         let builds = worker_builds(&shared.setup, &unit)
             .map_err(|error| ClassifiedError { cause: Cause::Toolchain, error })?;
 
@@ -323,7 +323,7 @@ impl UnitTask<'_> {
         member: Option<Member>,
     ) -> Result<(), ClassifiedError> {
         let shared = self.shared;
-        shared.checkpoint().add_servers([server]);
+        shared.checkpoint.lock().add_servers([server]);
         let builds = worker_builds(&shared.setup, unit)
             .map_err(|error| ClassifiedError { cause: Cause::Toolchain, error })?;
         self.note_started();

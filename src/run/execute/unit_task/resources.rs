@@ -1,7 +1,7 @@
 //! Provides a unit's workers and payment provider, and cleans up after the unit.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use crate::effects::payment_provider::{FirstChargeFaults, PaymentProvider};
 use crate::effects::postgres::replication::logical_server;
@@ -46,7 +46,7 @@ pub(super) async fn start_provider(
 }
 
 pub(super) fn note_peak_memory(shared: &SharedState, context: &UnitContext) {
-    let mut peak_kib = shared.peak_kib.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut peak_kib = shared.peak_kib.lock();
     for worker in context.started_processes() {
         let Some(kib) = worker.peak_rss_kib() else { continue };
         let Some(spec) = context.worker_spec(&worker.process) else { continue };
@@ -69,7 +69,7 @@ pub(super) async fn remove_topics_and_schema(shared: &SharedState, context: &Uni
         && !admission::needs_database_server(unit)
         && logical_server(unit).is_none();
     if shared.has_stages && unit.state_check().is_some() && runs_beside_others {
-        shared.spent_databases().push(context.postgres().clone());
+        shared.spent_databases.lock().push(context.postgres().clone());
     } else if unit.database_lease != LeaseKind::Own
         && let Err(error) = context.postgres().remove().await
     {
