@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_distribution};
 use super::queries::{final_cursors, final_reads_done, source_positions};
-use super::{Bound, Examination, Rule, Scope};
+use super::{Bound, Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource};
 
@@ -23,10 +23,6 @@ pub struct AcknowledgedSpec {
 }
 
 impl Rule for AcknowledgedSpec {
-    fn name(&self) -> &'static str {
-        "acknowledged"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!(
             "{} per event (set `{}`)",

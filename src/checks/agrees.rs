@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{EffectAmount, final_reads_done};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind};
 use crate::names::EvidenceSource;
@@ -18,10 +18,6 @@ use crate::names::EvidenceSource;
 pub struct AgreesSpec {}
 
 impl Rule for AgreesSpec {
-    fn name(&self) -> &'static str {
-        "agrees"
-    }
-
     fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = String::from("every key in the read model to match its latest effect");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);

@@ -10,7 +10,7 @@ use super::finding::{Tally, format_count};
 use super::queries::{
     application_commits, audited_changes, committed_entries, final_reads_done, outbox_transitions,
 };
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::ReadKind;
 use crate::names::{EventSet, EvidenceSource, TopicRole};
@@ -24,10 +24,6 @@ pub struct AnnouncedSpec {
 }
 
 impl Rule for AnnouncedSpec {
-    fn name(&self) -> &'static str {
-        "announced"
-    }
-
     fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = format!(
             "each event (set `{}`) to be published if and only if its order was committed, with \

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{final_reads_done, publish_status_by_event};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{EventSet, EvidenceSource};
@@ -22,10 +22,6 @@ pub struct AnswersSpec {
 }
 
 impl Rule for AnswersSpec {
-    fn name(&self) -> &'static str {
-        "answers"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("a stored result for each event (set `{}`)", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{EffectAmount, final_reads_done};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{AuditRow, ReadKind};
 use crate::names::EvidenceSource;
@@ -22,10 +22,6 @@ pub struct BalanceSpec {
 }
 
 impl Rule for BalanceSpec {
-    fn name(&self) -> &'static str {
-        "balance"
-    }
-
     fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = format!("no key's running balance below {}", self.never_below);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);

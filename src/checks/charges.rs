@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_distribution};
 use super::queries::{final_reads_done, publish_status_by_event};
-use super::{Bound, Examination, Rule, Scope};
+use super::{Bound, Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{EventSet, EvidenceSource};
@@ -24,10 +24,6 @@ pub struct ChargesSpec {
 }
 
 impl Rule for ChargesSpec {
-    fn name(&self) -> &'static str {
-        "charges"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("{} per event (set `{}`)", self.count.describe("charge"), self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);

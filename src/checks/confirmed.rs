@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_distribution};
 use super::queries::{committed_entries, without_batch_index};
-use super::{Bound, Examination, Rule, Scope};
+use super::{Bound, Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{CallOutcome, EventSet, EvidenceSource, Operation, Position, TopicRole};
 
@@ -27,10 +27,6 @@ pub struct ConfirmedSpec {
 }
 
 impl Rule for ConfirmedSpec {
-    fn name(&self) -> &'static str {
-        "confirmed"
-    }
-
     fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = format!(
             "{} per event (set `{}`)",

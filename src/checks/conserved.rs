@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::disposition::{EventAccount, EventFate, cached_accounts};
 use super::finding::{Tally, format_count, format_ids};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EvidenceSource, serialized_name};
 
@@ -19,10 +19,6 @@ use crate::names::{EvidenceSource, serialized_name};
 pub struct ConservedSpec {}
 
 impl Rule for ConservedSpec {
-    fn name(&self) -> &'static str {
-        "conserved"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = if scope.drained {
             "every published event accounted for exactly once per group or subscription"

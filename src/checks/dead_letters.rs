@@ -14,7 +14,7 @@ use super::queries::{
     committed_entries, is_unsent_in_chaos, keeps_acknowledged, without_batch_index,
 };
 use super::required_properties::{Carried, FieldCheck, PropertyVerifier};
-use super::{Bound, Examination, Rule, Scope};
+use super::{Bound, Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, LogEntry, PlannedEvent, ReadKind};
 use crate::names::{EventSet, EvidenceSource, Position, TopicRole};
@@ -49,10 +49,6 @@ pub enum Fidelity {
 }
 
 impl Rule for DeadLettersSpec {
-    fn name(&self) -> &'static str {
-        "dead_letters"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let mut tally = Tally::new(self.name(), self.expected(), EvidenceSource::Broker);
         let Some(final_log) = history.log_entries(TopicRole::DeadLetter, ReadKind::Final) else {

@@ -13,7 +13,7 @@ use super::queries::{
     is_consumer, lock_waits, non_consumer_processes, publish_status_by_event, source_positions,
     without_batch_index, writers_of,
 };
-use super::{Bound, Examination, Rule, Scope};
+use super::{Bound, Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultProbe, FaultStage, ProbeTiming, Process, ReadKind};
@@ -32,10 +32,6 @@ pub struct DeliveriesSpec {
 }
 
 impl Rule for DeliveriesSpec {
-    fn name(&self) -> &'static str {
-        "deliveries"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("{} per event (set `{}`)", self.count.describe("delivery"), self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);

@@ -13,7 +13,7 @@ use super::queries::{
     without_batch_index,
 };
 use super::state::failed_requests::sent_requests;
-use super::{Examination, Finding, FindingResult, Rule, Scope};
+use super::{Examination, Finding, FindingResult, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::names::Consumed;
@@ -26,10 +26,6 @@ use crate::names::{EvidenceSource, TopicRole};
 pub struct DrainedSpec {}
 
 impl Rule for DrainedSpec {
-    fn name(&self) -> &'static str {
-        "drained"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = String::from("every message acknowledged by every group or subscription");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);

@@ -10,7 +10,7 @@ use super::finding::{Tally, format_count, format_distribution};
 use super::queries::{
     audited_changes, audited_changes_after, final_reads_done, publish_status_by_event,
 };
-use super::{Bound, Examination, Rule, Scope};
+use super::{Bound, Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource, ID_PATTERN};
 
@@ -29,10 +29,6 @@ pub struct EffectsSpec {
 }
 
 impl Rule for EffectsSpec {
-    fn name(&self) -> &'static str {
-        "effects"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let mut expected =
             format!("{} per event (set `{}`)", self.count.describe("effect"), self.of);

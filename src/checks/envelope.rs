@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::source_entries;
 use super::required_properties::{Carried, FieldCheck, PropertyVerifier};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource};
 
@@ -25,10 +25,6 @@ pub struct EnvelopeSpec {
 }
 
 impl Rule for EnvelopeSpec {
-    fn name(&self) -> &'static str {
-        "envelope"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let properties = format_ids(self.carries.keys());
         let expected = format!(

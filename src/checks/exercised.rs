@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::source_positions;
-use super::{Examination, ExtraEvidence, PinSubject, Rule, Scope};
+use super::{Examination, ExtraEvidence, Named, PinSubject, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::{EventSet, EvidenceSource, LogCoordinates};
@@ -64,10 +64,6 @@ struct BatchFormat {
 }
 
 impl Rule for ExercisedSpec {
-    fn name(&self) -> &'static str {
-        "exercised"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let (achieved, shortfall) = self.descriptions();
         let quantity = match self.at_least {

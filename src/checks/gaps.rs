@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::finding::{Tally, format_count};
 use super::queries::{ReportedDelivery, reported_deliveries};
 use super::runner_stalls::RunnerStalls;
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::starvation::Starvation;
 use crate::names::{EventSet, EvidenceSource};
@@ -39,10 +39,6 @@ pub enum Between {
 }
 
 impl Rule for GapsSpec {
-    fn name(&self) -> &'static str {
-        "gaps"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let mut tally = Tally::new(self.name(), self.expected(), EvidenceSource::Claimed);
         if scope.destinations.len() > 1 {

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::Tally;
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::{EventSet, EvidenceSource, Failpoint, ID_PATTERN};
@@ -28,10 +28,6 @@ pub struct GivesUpSpec {
 }
 
 impl Rule for GivesUpSpec {
-    fn name(&self) -> &'static str {
-        "gives_up"
-    }
-
     fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let Self { worker, of } = self;
         let expected =

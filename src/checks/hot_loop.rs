@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::deliveries::count_deliveries;
 use super::finding::{Tally, format_count};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::EvidenceSource;
@@ -15,10 +15,6 @@ use crate::names::EvidenceSource;
 pub struct HotLoop;
 
 impl Rule for HotLoop {
-    fn name(&self) -> &'static str {
-        "hot_loop"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         self.examine_stats(&DeliveryStats::from_history(history), history, scope)
     }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{audited_changes, final_reads_done, published_by_key, rejections};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::names::EvidenceSource;
 
@@ -21,10 +21,6 @@ pub struct IssuedSpec {
 }
 
 impl Rule for IssuedSpec {
-    fn name(&self) -> &'static str {
-        "issued"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("requests granted up to a stock of {} per key", self.stock);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::finding::{Tally, format_count};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::names::EvidenceSource;
@@ -17,10 +17,6 @@ const DONE: &str = "done";
 pub struct LinksOnly;
 
 impl Rule for LinksOnly {
-    fn name(&self) -> &'static str {
-        "links_only"
-    }
-
     fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = String::from("every sampled worker socket to go through a proxy");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);

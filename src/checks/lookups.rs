@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::Tally;
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::EvidenceSource;
@@ -31,10 +31,6 @@ impl LookupCost {
 }
 
 impl Rule for LookupsSpec {
-    fn name(&self) -> &'static str {
-        "lookups"
-    }
-
     fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = "no increase in pages read per lookup as the log grows".to_owned();
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);

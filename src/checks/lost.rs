@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::disposition::{EventFate, accounts};
 use super::finding::{Tally, format_ids};
-use super::{Examination, FindingResult, Rule, Scope};
+use super::{Examination, FindingResult, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource, serialized_name};
 
@@ -19,10 +19,6 @@ pub struct LostSpec {
 }
 
 impl Rule for LostSpec {
-    fn name(&self) -> &'static str {
-        "lost"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("each event (set `{}`) lost: no effect and no redelivery", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);

@@ -11,7 +11,7 @@ use super::queries::{
     entries_including_aborted, final_cursors, keeps_acknowledged, publish_status_by_event,
     without_batch_index,
 };
-use super::{Bound, Examination, Rule, Scope};
+use super::{Bound, Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultStage, ReadKind};
@@ -30,10 +30,6 @@ pub struct MessagesSpec {
 }
 
 impl Rule for MessagesSpec {
-    fn name(&self) -> &'static str {
-        "messages"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let topic = match self.topic {
             TopicRole::Source => "source topic",

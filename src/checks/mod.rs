@@ -70,12 +70,14 @@ pub mod statements;
 pub mod sums;
 pub mod survives;
 pub mod takes_over;
+#[cfg(test)]
+mod tests;
 pub mod unretained;
 pub mod within_limit;
 
 pub use bound::Bound;
 pub(crate) use finding::{format_count, format_fault, format_ids, merge_slices, source_label};
-pub(crate) use rule::{Examination, Extent, Rule};
+pub(crate) use rule::{Examination, Extent, Named, Rule};
 
 /// The result of applying one check to a history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -217,6 +219,16 @@ impl fmt::Display for PinSubject {
     }
 }
 
+macro_rules! name_after_files {
+    ($($file:ident::$rule:ident),+) => {
+        $(impl Named for $file::$rule {
+            fn name(&self) -> &'static str {
+                stringify!($file)
+            }
+        })+
+    };
+}
+
 /// Generates `CheckSpec`, `CHECKS` and the dispatch to each check from one list.
 macro_rules! checks {
     ($($(#[$($about:tt)+])+ $file:ident: $variant:ident($spec:ident),)+) => {
@@ -230,6 +242,8 @@ macro_rules! checks {
 
         /// Names of the checks that a scenario can ask for, as YAML and `caught_by` spell them.
         pub const CHECKS: &[&str] = &[$(stringify!($file),)+];
+
+        name_after_files!($($file::$spec),+);
 
         impl CheckSpec {
             pub(crate) fn rule(&self) -> &dyn Rule {
@@ -400,6 +414,8 @@ pub enum AlwaysOn {
     HotLoop,
 }
 
+name_after_files!(published::Published, settled::Settled, links_only::LinksOnly, hot_loop::HotLoop);
+
 impl AlwaysOn {
     /// All always-on checks, in report order.
     pub const ALL: [Self; 4] = [Self::Published, Self::Settled, Self::LinksOnly, Self::HotLoop];
@@ -426,72 +442,3 @@ impl AlwaysOn {
 
 #[cfg(not(test))]
 pub use crate::compat::checks::*;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn list_of_checks_matches_the_accepted_yaml_keys() {
-        let error = serde_json::from_str::<CheckSpec>("\"?\"").expect_err("no check").to_string();
-        let accepted: Vec<&str> = error.split('`').skip(3).step_by(2).collect();
-        assert_eq!(accepted, CHECKS);
-    }
-
-    #[test]
-    fn every_check_is_named_after_its_yaml_key() {
-        let specs = r#"[
-            {"effects": {"of": "all", "count": {"exactly": 1}}},
-            {"deliveries": {"of": "all", "count": {"at_most": 1}}},
-            {"drained": {}},
-            {"conserved": {}},
-            {"dead_letters": {"of": "poison", "copies": {"exactly": 1}, "fidelity": "id"}},
-            {"unretained": {"of": "poison"}},
-            {"lost": {"of": "poison"}},
-            {"overlap": {"of": "struck"}},
-            {"not_advanced": {"of": "poison", "during": "f"}},
-            {"redrive_known": {"of": "poison"}},
-            {"within_limit": {"of": "struck"}},
-            {"messages": {"of": "all", "topic": "source", "count": {"exactly": 1}}},
-            {"confirmed": {"of": "all", "count": {"exactly": 1}}},
-            {"acknowledged": {"of": "all", "count": {"exactly": 1}}},
-            {"answers": {"of": "all"}},
-            {"balance": {"never_below": 0}},
-            {"numbers": {"effects": {"exactly": 1}}},
-            {"agrees": {}},
-            {"reconciled": {"of": "all"}},
-            {"redelivery_counts": {"of": "poison", "sequence": [0, 1]}},
-            {"gaps": {"of": "poison", "between": "all", "at_least_ms": 1}},
-            {"not_redelivered": {"of": "all", "since": "visible"}},
-            {"order": {"by": "effect"}},
-            {"announced": {"of": "all"}},
-            {"outbox_status": {"of": "all", "passes": ["pending", "published"]}},
-            {"envelope": {"of": "all", "carries": {"ce_id": "original_id"}}},
-            {"issued": {"stock": 5}},
-            {"charges": {"of": "all", "count": {"exactly": 1}}},
-            {"sums": {}},
-            {"statements": {"count": {"at_most": 9}}},
-            {"progress": {"of": "all", "during": "f"}},
-            {"lookups": {}},
-            {"takes_over": {}},
-            {"survives": {"during": "f"}},
-            {"gives_up": {"worker": "w", "of": "all"}},
-            {"state": {}},
-            {"reads": {}},
-            {"offsets": {}},
-            {"recovery": {"within": "1 s"}},
-            {"exercised": {"feature": "batching", "of": "all"}}
-        ]"#;
-        let specs: Vec<CheckSpec> = serde_json::from_str(specs).expect("specs");
-        let names: Vec<_> = specs.iter().map(CheckSpec::name).collect();
-        assert_eq!(names, CHECKS);
-        for spec in &specs {
-            let json = serde_json::to_value(spec).expect("JSON");
-            assert!(json.get(spec.name()).is_some(), "{} is not its YAML name", spec.name());
-        }
-        for rule in AlwaysOn::ALL {
-            assert_eq!(rule.name(), crate::names::serialized_name(&rule));
-        }
-        assert_eq!(check_names().len(), CHECKS.len() + AlwaysOn::ALL.len());
-    }
-}

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{is_consumer, source_positions};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultStage, ReadKind};
@@ -24,10 +24,6 @@ pub struct NotAdvancedSpec {
 }
 
 impl Rule for NotAdvancedSpec {
-    fn name(&self) -> &'static str {
-        "not_advanced"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!(
             "no committed offset or cursor past an event (set `{}`) during fault {}",

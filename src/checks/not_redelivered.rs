@@ -10,7 +10,7 @@ use super::queries::{
     ReportedDelivery, non_consumer_processes, reported_deliveries, source_positions,
     without_batch_index,
 };
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind};
 use crate::names::{CallOutcome, EventSet, EvidenceSource, Operation, Position, TopicRole};
@@ -36,10 +36,6 @@ pub enum Since {
 }
 
 impl Rule for NotRedeliveredSpec {
-    fn name(&self) -> &'static str {
-        "not_redelivered"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let since = match self.since {
             Since::Reported => "the client reported its ACK",

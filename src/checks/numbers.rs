@@ -11,7 +11,7 @@ use super::disposition::{EventAccount, cached_accounts};
 use super::finding::Tally;
 use super::outages::{OutageMetrics, outage_metrics};
 use super::queries::{audited_changes, non_consumer_processes};
-use super::{Bound, Examination, Rule, Scope};
+use super::{Bound, Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FailpointHit, SettleStep};
 use crate::evidence::starvation::Starvation;
@@ -77,10 +77,6 @@ impl NumbersSpec {
 }
 
 impl Rule for NumbersSpec {
-    fn name(&self) -> &'static str {
-        "numbers"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         self.check_metrics(&Metrics::of(history, scope), outage_metrics(history))
     }

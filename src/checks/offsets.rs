@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::fault_windows::{FaultWindow, fault_windows};
 use super::finding::{Tally, format_count};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, ReadKind, SettleStep};
@@ -31,10 +31,6 @@ pub struct OffsetsSpec {
 type Sample<'a> = (u64, &'a Cursor);
 
 impl Rule for OffsetsSpec {
-    fn name(&self) -> &'static str {
-        "offsets"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let unless = if self.strict { "" } else { " further than a fault explains" };
         let expected = format!("no committed offset or cursor moves backwards{unless}");

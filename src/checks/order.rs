@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{final_reads_done, reported_deliveries, source_positions};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{AuditRow, ReadKind};
 use crate::names::{EvidenceSource, LogCoordinates};
@@ -34,10 +34,6 @@ pub enum OrderBy {
 }
 
 impl Rule for OrderSpec {
-    fn name(&self) -> &'static str {
-        "order"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let (sequence_name, grade) = match self.by {
             OrderBy::Effect => ("effects", EvidenceSource::Ledger),

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{final_reads_done, outbox_transitions};
-use super::{Bound, Examination, Rule, Scope};
+use super::{Bound, Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource, RowStatus, serialized_name};
 
@@ -25,10 +25,6 @@ pub struct OutboxStatusSpec {
 }
 
 impl Rule for OutboxStatusSpec {
-    fn name(&self) -> &'static str {
-        "outbox_status"
-    }
-
     fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let sequence = join_statuses(&self.passes);
         let mut expected =

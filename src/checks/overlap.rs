@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{is_consumer, lock_waits, writers_of};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::names::{EventSet, EvidenceSource, Failpoint};
@@ -22,10 +22,6 @@ pub struct OverlapSpec {
 }
 
 impl Rule for OverlapSpec {
-    fn name(&self) -> &'static str {
-        "overlap"
-    }
-
     fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = format!("each event (set `{}`) handled by two processes at once", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{is_consumer, writers_of};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::names::{CallOutcome, EventSet, EvidenceSource, Failpoint, ID_PATTERN, Operation};
@@ -27,10 +27,6 @@ pub struct ProgressSpec {
 }
 
 impl Rule for ProgressSpec {
-    fn name(&self) -> &'static str {
-        "progress"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let by = self.worker.as_ref().map(|worker| format!(" by {worker}")).unwrap_or_default();
         let expected = format!(

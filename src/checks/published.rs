@@ -11,7 +11,7 @@ use super::finding::{Tally, format_count};
 use super::queries::{
     committed_entries, final_cursors, has_worker_with_role, keeps_acknowledged, without_batch_index,
 };
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::names::UsedNames;
@@ -26,10 +26,6 @@ type StoredMessages<'a> = FxHashSet<(Option<&'a str>, Position)>;
 pub struct Published;
 
 impl Rule for Published {
-    fn name(&self) -> &'static str {
-        "published"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = String::from(
             "every message that the broker accepted to be readable unchanged, or acknowledged by \

@@ -12,7 +12,7 @@ use super::finding::{Tally, format_count};
 use super::queries::{
     has_worker_with_role, keeps_acknowledged, non_consumer_processes, source_positions,
 };
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind};
 use crate::names::{EvidenceSource, Failpoint, Position, Role, TopicRole};
@@ -24,10 +24,6 @@ use crate::spec::FaultSpec;
 pub struct ReadsSpec {}
 
 impl Rule for ReadsSpec {
-    fn name(&self) -> &'static str {
-        "reads"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = String::from("no aborted or phantom reads");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);

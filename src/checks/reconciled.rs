@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::final_reads_done;
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{EventSet, EvidenceSource};
@@ -21,10 +21,6 @@ pub struct ReconciledSpec {
 }
 
 impl Rule for ReconciledSpec {
-    fn name(&self) -> &'static str {
-        "reconciled"
-    }
-
     fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected =
             format!("drift reported for each event's key (set `{}`) and no other", self.of);

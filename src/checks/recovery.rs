@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::fault_windows::{FaultWindow, fault_windows};
 use super::finding::{Tally, format_count};
 use super::offsets::lost_ack;
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, Record, SettleStep};
@@ -39,10 +39,6 @@ pub(crate) struct Recovery {
 }
 
 impl Rule for RecoverySpec {
-    fn name(&self) -> &'static str {
-        "recovery"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("acknowledgments resume within {} of each fault's end", self.within);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::{publish_status_by_event, reported_deliveries};
-use super::{Bound, Examination, Rule, Scope};
+use super::{Bound, Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource};
 
@@ -26,10 +26,6 @@ pub struct RedeliveryCountsSpec {
 }
 
 impl Rule for RedeliveryCountsSpec {
-    fn name(&self) -> &'static str {
-        "redelivery_counts"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let mut tally = Tally::new(self.name(), self.expected(), EvidenceSource::Claimed);
         if scope.destinations.len() > 1 {

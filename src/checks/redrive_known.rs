@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{audited_changes_of, role_of, source_entries, without_batch_index};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, ProbeTiming};
 use crate::names::{EventSet, EvidenceSource, Role};
@@ -37,10 +37,6 @@ pub struct Growth {
 }
 
 impl Rule for RedriveKnownSpec {
-    fn name(&self) -> &'static str {
-        "redrive_known"
-    }
-
     fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let mut expected = format!(
             "every dead letter (set `{}`) recorded as redriven, with progress known at the crash",

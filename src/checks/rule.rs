@@ -5,15 +5,19 @@ use super::caveat::Caveat;
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 
-pub(crate) trait Rule {
+/// The lists of checks implement it, with the name of each check's file.
+pub(crate) trait Named {
     /// The check's name in YAML.
     fn name(&self) -> &'static str;
+}
+
+pub(crate) trait Rule: Named {
     fn apply(&self, history: &History, scope: &Scope) -> Examination;
 }
 
 impl<T: Rule> Check for T {
     fn name(&self) -> &'static str {
-        Rule::name(self)
+        Named::name(self)
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {

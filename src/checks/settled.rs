@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::finding::Tally;
 use super::queries::{final_reads_done, settle_step_done, source_positions};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind, SettleStep};
 use crate::names::{EvidenceSource, TopicRole};
@@ -15,10 +15,6 @@ use crate::names::{EvidenceSource, TopicRole};
 pub struct Settled;
 
 impl Rule for Settled {
-    fn name(&self) -> &'static str {
-        "settled"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = String::from("no changes after the final reads");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);

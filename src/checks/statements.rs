@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::is_consumer;
-use super::{Bound, Examination, Rule, Scope};
+use super::{Bound, Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::{EventSet, EvidenceSource, Role};
@@ -22,10 +22,6 @@ pub struct StatementsSpec {
 }
 
 impl Rule for StatementsSpec {
-    fn name(&self) -> &'static str {
-        "statements"
-    }
-
     fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = format!("{} for the whole workload", self.count.describe("SQL statement"));
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{final_reads_done, published_by_key};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::EvidenceSource;
@@ -18,10 +18,6 @@ use crate::names::EvidenceSource;
 pub struct SumsSpec {}
 
 impl Rule for SumsSpec {
-    fn name(&self) -> &'static str {
-        "sums"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = "each key's total to equal the sum of its events".to_owned();
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);

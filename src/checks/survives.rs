@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::without_batch_index;
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultStage, LogEntry};
@@ -26,10 +26,6 @@ pub struct SurvivesSpec {
 }
 
 impl Rule for SurvivesSpec {
-    fn name(&self) -> &'static str {
-        "survives"
-    }
-
     fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = format!("the same broker state before and after fault {}", self.during);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);

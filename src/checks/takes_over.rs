@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
 use crate::names::EvidenceSource;
@@ -19,10 +19,6 @@ use crate::spec::swap::UpgradeOutcome;
 pub struct TakesOverSpec {}
 
 impl Rule for TakesOverSpec {
-    fn name(&self) -> &'static str {
-        "takes_over"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = String::from(
             "each version to accept or reject the existing data as the upgrade path declares",

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::final_cursors;
-use super::{Examination, FindingResult, Rule, Scope};
+use super::{Examination, FindingResult, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, ReadKind, TopicCounts};
 use crate::names::{EventSet, EvidenceSource, TopicRole};
@@ -22,10 +22,6 @@ pub struct UnretainedSpec {
 }
 
 impl Rule for UnretainedSpec {
-    fn name(&self) -> &'static str {
-        "unretained"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("dead letters (set `{}`) published but not retained", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);

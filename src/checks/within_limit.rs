@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::finding::Tally;
 use super::queries::is_consumer;
 use super::runner_stalls::RunnerStalls;
-use super::{Examination, Rule, Scope};
+use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{EventSet, EvidenceSource, Failpoint};
@@ -20,10 +20,6 @@ pub struct WithinLimitSpec {
 }
 
 impl Rule for WithinLimitSpec {
-    fn name(&self) -> &'static str {
-        "within_limit"
-    }
-
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("each event (set `{}`) handled within the ack timeout", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Claimed);

@@ -73,7 +73,7 @@ use self::versions::version_in;
 use super::caveat::Caveat;
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::final_reads_done;
-use super::{Examination, FindingResult, Rule, Scope};
+use super::{Examination, FindingResult, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::table::{Purpose, Table, TableKind};
 use crate::evidence::event::{Event, SettleStep};
@@ -216,10 +216,6 @@ pub(crate) struct EventAttribution {
 }
 
 impl Rule for StateSpec {
-    fn name(&self) -> &'static str {
-        "state"
-    }
-
     fn apply(&self, _history: &History, _scope: &Scope) -> Examination {
         self.tally().finish_undecided("the fault-free runs are missing")
     }
