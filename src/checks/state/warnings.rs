@@ -7,6 +7,7 @@ use std::fmt;
 use super::bad_message::events_with_effects;
 use super::batching::{Batching, Dependence};
 use super::dead_letters::dlq_events;
+use super::kinds::kinds;
 use super::recorded_tables;
 use crate::checks::{format_count, format_ids};
 use crate::evidence::History;
@@ -21,32 +22,13 @@ const ROUTINE_SQL_STATES: [&str; 6] = ["23505", "23000", "40001", "40P01", "55P0
 /// Likewise "not found" and "already exists".
 const ROUTINE_STATUSES: [u16; 2] = [404, 409];
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum WarningKind {
-    Crash,
-    RefusedRequest,
-    UnfinishedWork,
-    ChangedBody,
-    Batching,
-}
-
-impl WarningKind {
-    pub(crate) const ALL: [Self; 5] = [
-        Self::Crash,
-        Self::RefusedRequest,
-        Self::UnfinishedWork,
-        Self::ChangedBody,
-        Self::Batching,
-    ];
-
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Crash => "crash",
-            Self::RefusedRequest => "refused-request",
-            Self::UnfinishedWork => "unfinished-work",
-            Self::ChangedBody => "changed-body",
-            Self::Batching => "batching",
-        }
+kinds! {
+    enum WarningKind {
+        Crash => "crash",
+        RefusedRequest => "refused-request",
+        UnfinishedWork => "unfinished-work",
+        ChangedBody => "changed-body",
+        Batching => "batching",
     }
 }
 

@@ -15,70 +15,55 @@ use serde::{Deserialize, Serialize};
 
 use super::StateSpec;
 use super::bad_message::{BadMessage, Standstill};
+use super::kinds::kinds;
 use crate::checks::format_ids;
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind};
 use crate::names::interaction::Interaction;
 use crate::spec::FaultSpec;
 
+// To add a risk, append it here, assess it in `RiskRun::assess`, and give its advice in
+// `reports::service::risks`.
+kinds! {
 /// Behaviour that is reported, but fails a cell only if it is denied.
-#[derive(
-    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Risk {
+enum Risk {
     /// A null value stops the events behind it.
-    Tombstone,
+    Tombstone => "tombstone",
     /// An unparsable value stops the events behind it, or vanishes although the service has a DLQ.
-    Malformed,
+    Malformed => "malformed",
     /// One event that keeps failing holds up other keys.
-    BlockingRetry,
+    BlockingRetry => "blocking-retry",
     /// An HTTP request that gets no response is not given up.
-    NoTimeout,
+    NoTimeout => "no-timeout",
     /// Events of one key take effect in another order than without faults.
-    Reordering,
+    Reordering => "reordering",
     /// A message is published again with a new id, by a transactional producer, or without a fault.
-    OutputCopies,
+    OutputCopies => "output-copies",
     /// A message with one bad field, or without a key, stops the events behind it.
-    BadField,
+    BadField => "bad-field",
     /// The service stops if retention has removed the record at its offset.
-    ExpiredOffset,
+    ExpiredOffset => "expired-offset",
     /// The service stops consuming after a fetch was refused, but does not exit.
-    RefusedFetch,
+    RefusedFetch => "refused-fetch",
     /// An event that outlasts the group's timeout is delivered again after each attempt.
-    SlowHandler,
+    SlowHandler => "slow-handler",
     /// The service exits with code 0 when no event arrives for a while.
-    IdleExit,
+    IdleExit => "idle-exit",
     /// Two events that overlap leave a state that neither of their orders gives, although each
     /// transaction is isolated.
-    Interleaving,
+    Interleaving => "interleaving",
     /// A Kafka consumer also reads the records of open and aborted transactions.
-    ReadUncommitted,
+    ReadUncommitted => "read-uncommitted",
     /// A new Pulsar subscription would skip the messages that are already in its topic.
-    StartLatest,
+    StartLatest => "start-latest",
     /// A Kafka producer waits only for the leader of a partition.
-    LeaderAck,
+    LeaderAck => "leader-ack",
+}
 }
 
 impl Risk {
-    pub(crate) const ALL: [Self; 15] = [
-        Self::Tombstone,
-        Self::Malformed,
-        Self::BlockingRetry,
-        Self::NoTimeout,
-        Self::Reordering,
-        Self::OutputCopies,
-        Self::BadField,
-        Self::ExpiredOffset,
-        Self::RefusedFetch,
-        Self::SlowHandler,
-        Self::IdleExit,
-        Self::Interleaving,
-        Self::ReadUncommitted,
-        Self::StartLatest,
-        Self::LeaderAck,
-    ];
-
     /// `--deny all` keeps the risks of 0.4.0, so that an upgrade does not fail a pipeline.
     #[cfg(feature = "servers")]
     pub(crate) fn is_denied_by_all(self) -> bool {
@@ -89,27 +74,6 @@ impl Risk {
     pub(crate) fn is_about_stopping(self) -> bool {
         matches!(self, Self::BadField | Self::ExpiredOffset | Self::RefusedFetch)
             || matches!(self, Self::Tombstone | Self::Malformed)
-    }
-
-    /// Its name in `--deny` and in reports.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Tombstone => "tombstone",
-            Self::Malformed => "malformed",
-            Self::BlockingRetry => "blocking-retry",
-            Self::NoTimeout => "no-timeout",
-            Self::Reordering => "reordering",
-            Self::OutputCopies => "output-copies",
-            Self::BadField => "bad-field",
-            Self::ExpiredOffset => "expired-offset",
-            Self::RefusedFetch => "refused-fetch",
-            Self::SlowHandler => "slow-handler",
-            Self::IdleExit => "idle-exit",
-            Self::Interleaving => "interleaving",
-            Self::ReadUncommitted => "read-uncommitted",
-            Self::StartLatest => "start-latest",
-            Self::LeaderAck => "leader-ack",
-        }
     }
 }
 
