@@ -6,6 +6,7 @@ use super::command::{shell_quote, without_selection_options};
 use super::control::judge_control;
 use super::known_issues::KnownIssues;
 use super::notes::{Caveat, CellNotes};
+use super::notices::UnitNotice;
 use super::pass_rate::Repetitions;
 use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
 use super::validity::EvidenceProblem;
@@ -142,17 +143,18 @@ fn findings_and_notices(
     subject: &JudgedUnit<'_>,
     units: &JudgedUnits<'_>,
 ) -> Vec<Finding> {
-    let mut findings = subject.findings.clone();
+    let mut notices: Vec<&UnitNotice> = Vec::new();
     if subject.invalidating_problem().is_none() {
-        findings.extend_from_slice(&subject.details.notices);
+        notices.extend(&subject.details.notices);
     }
     let baselines = cell.baseline_ids().filter_map(|id| units.get(id.as_str()));
     for notice in baselines.flat_map(|baseline| &baseline.details.notices) {
-        if findings.iter().all(|finding| finding.check != notice.check) {
-            findings.push(notice.clone());
+        if notices.iter().all(|known| known.kind() != notice.kind()) {
+            notices.push(notice);
         }
     }
-    findings
+    let notices = notices.into_iter().map(UnitNotice::to_finding);
+    subject.findings.iter().cloned().chain(notices).collect()
 }
 
 /// Whether a cell fails by its subject and its baseline alone. No control can change that.

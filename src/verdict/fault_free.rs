@@ -3,11 +3,12 @@
 
 use std::collections::BTreeSet;
 
+use super::CellReport;
+use super::notices::UnitNotice;
 use super::pass_rate::Repetitions;
 use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
-use super::{CellReport, notices};
 use crate::checks::drained::is_past_end;
-use crate::checks::state::risks::{Assessment, Risk};
+use crate::checks::state::risks::Risk;
 use crate::checks::state::{expectations, footprints, serial_defects};
 use crate::completion::limits::POISON_LOOP;
 use crate::evidence::History;
@@ -121,10 +122,10 @@ pub(super) fn note_serial_defect(run: &mut JudgedUnit<'_>, history: &History) {
         }
         // Without a reference, the scenario that would show this risk cannot run.
         _ if spec.deny.contains(&Risk::IdleExit) => {
-            let Some(exit) = serial_defects::idle_exit(history) else { return };
-            let notice = notices::risk_notice(Risk::IdleExit, &Assessment::Observed(exit), true);
-            run.details.notices.extend(notice);
-            run.serial_defect = notices::failures(&run.details.notices).next();
+            let Some(evidence) = serial_defects::idle_exit(history) else { return };
+            let notice = UnitNotice::Risk { risk: Risk::IdleExit, evidence, is_denied: true };
+            run.details.notices.push(notice);
+            run.serial_defect = run.details.notices.iter().find_map(UnitNotice::failure);
         }
         _ => {}
     }

@@ -3,11 +3,12 @@
 
 use std::collections::BTreeSet;
 
+use super::notices::UnitNotice;
 use super::pass_rate::Repetitions;
 use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
 use super::validity::EvidenceProblem;
 use super::{CellReport, fault_free};
-use crate::checks::{Finding, FindingResult};
+use crate::checks::Finding;
 use crate::names::{Cause, Outcome};
 use crate::plan::{Cell, UnitKind};
 
@@ -57,8 +58,8 @@ pub(super) fn of_cell(
 }
 
 fn of_unit(unit: &JudgedUnit<'_>) -> Option<Ground> {
-    let denied = unit.details.notices.iter().find(|one| one.result == FindingResult::Violated);
-    let failed = unit.failed_findings().next().or(denied);
+    let denied = unit.details.notices.iter().find(|one| one.failure().is_some());
+    let failed = unit.failed_findings().next().cloned().or(denied.map(UnitNotice::to_finding));
     match unit.status(&BTreeSet::new()) {
         UnitStatus::Passed => None,
         UnitStatus::Invalid(problem) => Some(of_problem(problem)),
@@ -66,7 +67,7 @@ fn of_unit(unit: &JudgedUnit<'_>) -> Option<Ground> {
         // A failed check is inconclusive if the fault did not fire.
         UnitStatus::Inconclusive(_) | UnitStatus::Failed(_) => {
             let stall = unit.hang.as_ref().or(unit.stalled.as_ref().map(|work| &work.reason));
-            stall.cloned().map(Ground::Stall).or(failed.cloned().map(Ground::FailedCheck))
+            stall.cloned().map(Ground::Stall).or(failed.map(Ground::FailedCheck))
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Turns the risks and warnings of a service into notices. The report types cannot grow, so a
-//! notice travels as a finding whose `check` names its kind. Only a denied risk decides a verdict.
+//! report has each as a finding whose `check` names its kind. Only this file converts the two.
 
 use std::collections::BTreeSet;
 
 use super::{FaultReport, races};
 use crate::checks::queries::final_reads_done;
-use crate::checks::state::risks::{Assessment, Risk, RiskRun};
+use crate::checks::state::risks::{Assessment, Evidence, Risk, RiskRun};
 use crate::checks::state::warnings::{self, Warning, WarningKind};
 use crate::checks::{Finding, FindingResult};
 use crate::evidence::History;
@@ -43,9 +43,60 @@ impl Notice {
             Self::Warning(kind) => ("warning", kind.name()),
         }
     }
+}
 
-    pub(crate) fn to_finding(self, result: FindingResult, observed: String) -> Finding {
-        let (category, name) = self.name();
+/// What one unit shows. Only a denied risk decides a verdict.
+#[derive(Debug, Clone)]
+pub(super) enum UnitNotice {
+    Risk {
+        risk: Risk,
+        evidence: Evidence,
+        is_denied: bool,
+    },
+    /// A denied risk that was not observed.
+    Denial {
+        risk: Risk,
+        is_tested: bool,
+    },
+    Warning(Warning),
+}
+
+impl UnitNotice {
+    fn of_risk(risk: Risk, assessment: Assessment, is_denied: bool) -> Option<Self> {
+        let is_tested = assessment != Assessment::NoEvidence;
+        match assessment {
+            Assessment::Observed(evidence) => Some(Self::Risk { risk, evidence, is_denied }),
+            _ => is_denied.then_some(Self::Denial { risk, is_tested }),
+        }
+    }
+
+    pub(super) fn kind(&self) -> Notice {
+        match self {
+            Self::Risk { risk, .. } => Notice::Risk(*risk),
+            Self::Denial { risk, .. } => Notice::Denial(*risk),
+            Self::Warning(warning) => Notice::Warning(warning.kind()),
+        }
+    }
+
+    /// The reason for a failure, if this is a denied risk that was observed.
+    pub(super) fn failure(&self) -> Option<String> {
+        let Self::Risk { risk, evidence, is_denied: true } = self else { return None };
+        Some(format!("denied risk `{}`: {evidence}", risk.name()))
+    }
+
+    pub(super) fn to_finding(&self) -> Finding {
+        let result = match self {
+            Self::Risk { is_denied: true, .. } => FindingResult::Violated,
+            Self::Denial { is_tested: false, .. } => FindingResult::Indeterminate,
+            _ => FindingResult::Holds,
+        };
+        let (observed, events) = match self {
+            Self::Risk { evidence, .. } => (evidence.to_string(), evidence.events()),
+            Self::Denial { is_tested: true, .. } => (String::from("not observed"), BTreeSet::new()),
+            Self::Denial { .. } => (String::from("no evidence in this scenario"), BTreeSet::new()),
+            Self::Warning(warning) => (warning.to_string(), warning.events()),
+        };
+        let (category, name) = self.kind().name();
         let noun = if matches!(self, Self::Warning(_)) { "warning" } else { "risk" };
         Finding {
             check: format!("{category}.{name}"),
@@ -53,7 +104,7 @@ impl Notice {
             examined: u64::from(result != FindingResult::Indeterminate),
             expected: format!("no `{name}` {noun}"),
             observed,
-            events: BTreeSet::new(),
+            events,
             grade: EvidenceSource::Wire,
         }
     }
@@ -64,14 +115,14 @@ pub(super) fn of_unit(
     history: &History,
     source: HistorySource<'_>,
     faults: &[FaultReport],
-) -> Vec<Finding> {
+) -> Vec<UnitNotice> {
     let Some(spec) = unit.state_check() else { return Vec::new() };
     // The histories of older releases have no interactions, and keep their reports.
     let has_interactions = history.events().any(|event| matches!(event, Event::Interacted(_)));
     if !has_interactions && !unit.has_bad_message() && spec.deny.is_empty() {
         return Vec::new();
     }
-    let mut notices: Vec<Finding> = match unit.kind {
+    let mut notices: Vec<UnitNotice> = match unit.kind {
         UnitKind::Control(_) => return Vec::new(),
         UnitKind::Baseline => {
             let are_alike = unit
@@ -80,7 +131,7 @@ pub(super) fn of_unit(
             let mut warnings = warnings::of_fault_free_run(history, are_alike);
             let learned = super::races::witnessed_spec(unit, history, source);
             warnings.extend(learned.and_then(|spec| warnings::of_batching(&spec.batching)));
-            warnings.iter().map(warning_notice).collect()
+            warnings.into_iter().map(UnitNotice::Warning).collect()
         }
         UnitKind::Subject => {
             let is_confirmed = unit.chaos().is_some() || faults.iter().all(|fault| fault.landed);
@@ -89,11 +140,11 @@ pub(super) fn of_unit(
             let assessments = assessments.unwrap_or([const { Assessment::NoEvidence }; RISK_COUNT]);
             let by_risk = Risk::ALL.into_iter().zip(assessments);
             Vec::from_iter(by_risk.filter_map(|(risk, assessment)| {
-                risk_notice(risk, &assessment, spec.deny.contains(&risk))
+                UnitNotice::of_risk(risk, assessment, spec.deny.contains(&risk))
             }))
         }
     };
-    notices.extend(warnings::changed_body(history).as_ref().map(warning_notice));
+    notices.extend(warnings::changed_body(history).map(UnitNotice::Warning));
     notices
 }
 
@@ -138,39 +189,9 @@ fn disturbs_input(unit: &Unit) -> bool {
         || unit.faults.iter().any(repeats_events)
 }
 
-pub(super) fn risk_notice(risk: Risk, assessment: &Assessment, is_denied: bool) -> Option<Finding> {
-    let (result, observed) = match assessment {
-        Assessment::Observed(evidence) => {
-            let result = if is_denied { FindingResult::Violated } else { FindingResult::Holds };
-            let finding = Notice::Risk(risk).to_finding(result, evidence.to_string());
-            return Some(Finding { events: evidence.events(), ..finding });
-        }
-        Assessment::Absent => (FindingResult::Holds, "not observed"),
-        Assessment::NoEvidence => (FindingResult::Indeterminate, "no evidence in this scenario"),
-    };
-    is_denied.then(|| Notice::Denial(risk).to_finding(result, observed.to_owned()))
-}
-
-fn warning_notice(warning: &Warning) -> Finding {
-    let notice = Notice::Warning(warning.kind());
-    let finding = notice.to_finding(FindingResult::Holds, warning.to_string());
-    Finding { events: warning.events(), ..finding }
-}
-
-/// One reason for a failure for each denied risk that was observed.
-pub(super) fn failures(notices: &[Finding]) -> impl Iterator<Item = String> {
-    notices.iter().filter_map(|finding| match Notice::of(finding)? {
-        Notice::Risk(risk) if finding.result == FindingResult::Violated => {
-            Some(format!("denied risk `{}`: {}", risk.name(), finding.observed))
-        }
-        _ => None,
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::state::risks::Evidence;
 
     #[test]
     fn a_risk_fails_only_if_it_is_denied_and_observed() {
@@ -182,9 +203,12 @@ mod tests {
             (Assessment::NoEvidence, true, Some(Notice::Denial(risk)), 0),
             (Assessment::Absent, false, None, 0),
         ] {
-            let notices = Vec::from_iter(risk_notice(risk, &assessment, is_denied));
-            assert_eq!(notices.first().and_then(Notice::of), kind);
-            assert_eq!(failures(&notices).count(), failure_count);
+            let notice = UnitNotice::of_risk(risk, assessment, is_denied);
+            let finding = notice.as_ref().map(UnitNotice::to_finding);
+            assert_eq!(finding.as_ref().and_then(Notice::of), kind);
+            assert_eq!(notice.iter().filter_map(UnitNotice::failure).count(), failure_count);
+            let is_violated = finding.is_some_and(|one| one.result == FindingResult::Violated);
+            assert_eq!(usize::from(is_violated), failure_count);
         }
     }
 }

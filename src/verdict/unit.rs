@@ -7,6 +7,7 @@ use super::facts::{UnitFacts, can_slice};
 use super::grounds::Ground;
 use super::liveness::{UnfinishedWork, WorkState};
 use super::metrics::{self, EventCounters};
+use super::notices::UnitNotice;
 use super::races::{self, Pending};
 use super::timeline::{Timeline, build_timeline};
 use super::unfired::UnfiredFault;
@@ -76,7 +77,7 @@ pub(super) struct UnitDetails {
     pub unpublished: String,
     pub is_redelivered: bool,
     /// The risks and warnings of a service.
-    pub notices: Vec<Finding>,
+    pub notices: Vec<UnitNotice>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -365,7 +366,7 @@ impl<'a> JudgedUnit<'a> {
             failures.push(work.reason.clone());
         }
         failures.extend(unexpected.into_iter().map(describe_finding));
-        failures.extend(super::notices::failures(&self.details.notices));
+        failures.extend(self.details.notices.iter().filter_map(UnitNotice::failure));
         failures
     }
 
