@@ -84,7 +84,8 @@ mod tests {
     use crate::names::id_scope::IdScope;
 
     fn row(event: &str, value: Option<&[u8]>) -> Row {
-        let spec = StateSpec { ids: Some(IdScope(1)), ..StateSpec::default() };
+        let mut spec = StateSpec::default();
+        spec.generated.ids = Some(IdScope(1));
         let message = StoredMessage {
             event: Some(event.to_owned()),
             key: Some(b"k-2".to_vec()),

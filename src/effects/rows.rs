@@ -96,11 +96,11 @@ pub(crate) fn normalize_row(
 /// Gives the unit's names, event ids and message times the spelling that all units share, and
 /// collects the ids.
 fn normalize_text(spec: &StateSpec, text: &str, events: &mut BTreeSet<String>) -> String {
-    let text = spec.unique_names.normalize(text);
-    let Some(id_scope) = spec.ids else { return redact_and_shorten(&text) };
+    let text = spec.generated.unique_names.normalize(text);
+    let Some(id_scope) = spec.generated.ids else { return redact_and_shorten(&text) };
     let (normalized, mentioned_events) = id_scope.normalize(&text);
     events.extend(mentioned_events);
-    match spec.now {
+    match spec.generated.now {
         Some(now) => redact_and_shorten(&now.normalize(&normalized)),
         None => redact_and_shorten(&normalized),
     }
@@ -174,7 +174,8 @@ mod tests {
     use crate::names::unique_names::UniqueNames;
 
     fn row(document: Value) -> Row {
-        let spec = StateSpec { ids: Some(IdScope(1)), ..StateSpec::default() };
+        let mut spec = StateSpec::default();
+        spec.generated.ids = Some(IdScope(1));
         from_fields(&spec, [(String::from("v"), document)])
     }
 
@@ -195,7 +196,8 @@ mod tests {
     #[test]
     fn the_names_of_a_unit_become_placeholders_in_fields_and_values() {
         let unique_names = UniqueNames(vec![(String::from("u7-orders"), "{topic}")]);
-        let spec = StateSpec { unique_names, ..StateSpec::default() };
+        let mut spec = StateSpec::default();
+        spec.generated.unique_names = unique_names;
         let row = from_fields(&spec, [(String::from("v"), json!({"u7-orders": "u7-orders/3"}))]);
         assert_eq!(json!(row.values), json!({"v.{topic}": "{topic}/3"}));
     }
@@ -204,7 +206,9 @@ mod tests {
     fn the_time_of_an_event_is_the_same_in_every_unit_and_differs_between_events() {
         let stored = |now_s: i64, ordinal: u32| {
             let now = MessageTime::before(now_s, false);
-            let spec = StateSpec { ids: Some(IdScope(1)), now: Some(now), ..StateSpec::default() };
+            let mut spec = StateSpec::default();
+            spec.generated.ids = Some(IdScope(1));
+            spec.generated.now = Some(now);
             let [text, ms, _] = now.values(ordinal, 10);
             from_fields(&spec, [(String::from("v"), json!({"at": text, "ms": ms}))]).values
         };

@@ -102,7 +102,8 @@ mod tests {
     use crate::names::id_scope::IdScope;
 
     fn result_of(rows: Vec<QueriedRow>) -> QueryResult {
-        let spec = StateSpec { ids: Some(IdScope(1)), ..StateSpec::default() };
+        let mut spec = StateSpec::default();
+        spec.generated.ids = Some(IdScope(1));
         to_result(&spec, 0, "SELECT *\n  FROM t", QueryOutcome::Rows(rows))
     }
 

@@ -61,7 +61,7 @@ fn add_checked_properties(checks: &Value, names: &mut BTreeSet<String>) {
 pub(super) fn conceal_tables(unit: &Unit, tables: &mut [Table]) -> Originals {
     static FIRST_USE_MS: LazyLock<i64> = LazyLock::new(now_ms);
     let ignore = unit.state_check().map(|spec| spec.ignore.as_slice()).unwrap_or_default();
-    if let Some(now) = unit.state_check().and_then(|spec| spec.now) {
+    if let Some(now) = unit.state_check().and_then(|spec| spec.generated.now) {
         tables.iter_mut().for_each(|table| add_window_clocks(table, now));
     }
     snapshots::sort_by_insertion(tables);

@@ -75,7 +75,7 @@ pub(super) fn uses_message_time(unit: &Unit) -> bool {
 pub(super) fn assign_message_time(unit: &mut Unit, now_s: i64) {
     if uses_message_time(unit) {
         let now = MessageTime::before(now_s, is_second_reference(unit));
-        unit.update_state_check(|check| check.now = Some(now));
+        unit.update_state_check(|check| check.generated.now = Some(now));
     }
 }
 
@@ -399,7 +399,7 @@ fn fill_template(
     key: &str,
     amount: i64,
 ) -> String {
-    let [id, integer, uuid] = match unit.state_check().and_then(|check| check.ids) {
+    let [id, integer, uuid] = match unit.state_check().and_then(|check| check.generated.ids) {
         Some(scope) => scope.ids(id_ordinal),
         None => [event_id(id_ordinal), event_integer(id_ordinal), event_uuid(id_ordinal)],
     };
@@ -415,7 +415,7 @@ pub(super) fn fill_with_time(
     ordinal: u32,
     values: &[(&str, &str)],
 ) -> String {
-    let Some(now) = unit.state_check().and_then(|check| check.now) else {
+    let Some(now) = unit.state_check().and_then(|check| check.generated.now) else {
         return template::fill(template, values);
     };
     let times = now.values(ordinal, unit.workload.events);

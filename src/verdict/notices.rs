@@ -130,7 +130,7 @@ pub(super) fn of_unit(
                 .all(|program| program.samples.len() <= 1 && program.samples_file.is_none());
             let mut warnings = warnings::of_fault_free_run(history, are_alike);
             let learned = super::races::witnessed_spec(unit, history, source);
-            warnings.extend(learned.and_then(|spec| warnings::of_batching(&spec.batching)));
+            warnings.extend(learned.and_then(|spec| warnings::of_batching(&spec.learned.batching)));
             warnings.into_iter().map(UnitNotice::Warning).collect()
         }
         UnitKind::Subject => {

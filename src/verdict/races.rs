@@ -36,9 +36,9 @@ pub(crate) fn witnessed_spec(
         let is_ordered = is_order_binding(unit, history);
         let burst_id = spec.burst.clone().unwrap_or_else(|| unit.id.clone());
         if !is_ordered && let Err(lack) = spec.unlearn_sums(&burst_id, source) {
-            spec.testimony.lack = Some(lack);
+            spec.learned.testimony.lack = Some(lack);
         } else {
-            spec.testimony = spec.hear_witnesses(history, is_ordered, source);
+            spec.learned.testimony = spec.hear_witnesses(history, is_ordered, source);
         }
     }
     Some(spec)
@@ -58,7 +58,7 @@ pub(crate) fn race_of(
     match overlap_verdict(unit, history, source) {
         Some(Ok(Verdict::Race(race))) => Some(race),
         Some(_) => None,
-        None => witnessed_spec(unit, history, source)?.testimony.race,
+        None => witnessed_spec(unit, history, source)?.learned.testimony.race,
     }
 }
 
@@ -79,7 +79,7 @@ pub(crate) fn pending(unit: &Unit, source: HistorySource<'_>) -> Option<Pending>
     let reason = match overlap_verdict(unit, &history, source) {
         Some(verdict) => verdict.err()?,
         None if may_be_reordered(&history, is_order_binding(unit, &history)) => {
-            witnessed_spec(unit, &history, source)?.testimony.lack?.into()
+            witnessed_spec(unit, &history, source)?.learned.testimony.lack?.into()
         }
         None => return None,
     };

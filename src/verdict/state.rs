@@ -131,7 +131,7 @@ fn compare_state(
     // The groups of a volume can lose events too, and then differ from each other.
     let may_have_lost = unit.is_burst() || unit.is_scaled() && unit.kind == UnitKind::Subject;
     if may_have_lost
-        && spec.testimony.lack.is_none()
+        && spec.learned.testimony.lack.is_none()
         && comparison.0.finding.result == FindingResult::Indeterminate
     {
         return spec.vanished_events([history, &first, &second]).or(Some(comparison));

@@ -82,7 +82,8 @@ impl<'a> Burst<'a> {
 impl StateSpec {
     /// A copy that leaves out what depends on batching in this burst.
     pub(crate) fn learn_from(&self, burst: &Burst<'_>) -> Self {
-        let plain = Self { batching: Batching::default(), ..self.clone() };
+        let mut plain = self.clone();
+        plain.learned.batching = Batching::default();
         let compared = burst.tables.iter().filter(|table| table.writes > 0 && !self.ignores(table));
         let tables = Vec::from_iter(compared.map(|table| Versions::new(&plain, burst, table)));
         let has_event_rows = tables.iter().any(Versions::has_exact_event_rows);
@@ -111,7 +112,8 @@ impl StateSpec {
             }
             batching.dependences.extend(dependence.map(|dependence| (label, dependence)));
         }
-        Self { batching, ..plain }
+        plain.learned.batching = batching;
+        plain
     }
 }
 

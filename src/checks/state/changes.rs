@@ -120,7 +120,8 @@ impl StateSpec {
                 differences.clear();
             }
             let rows = Vec::from_iter(differences.into_iter().map(|one| one.change));
-            let writes = if self.batching.varies_writes(first) || self.is_table_topic(first) {
+            let writes = if self.learned.batching.varies_writes(first) || self.is_table_topic(first)
+            {
                 direction_of_sums(&rows)
             } else {
                 compare_with_both(table.writes, [first.writes, second.writes])

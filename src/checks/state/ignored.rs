@@ -69,7 +69,7 @@ impl StateSpec {
             };
             ignored.push((name, reason));
         }
-        let batched = self.batching.left_out_of(first);
+        let batched = self.learned.batching.left_out_of(first);
         ignored.extend(batched.into_iter().map(|name| (name, IgnoreReason::Batching)));
         ignored
     }

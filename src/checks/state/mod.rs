@@ -84,6 +84,7 @@ use crate::names::message_time::MessageTime;
 use crate::names::setting_names::SettingNames;
 use crate::names::unique_names::UniqueNames;
 
+// Saved plans mix the planner's keys with the user's, and flattening loses the locations of errors.
 /// Compares the effects of black-box programs, such as rows and messages, with two serial runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -143,9 +144,6 @@ pub struct StateSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
     pub(crate) overlaps: Vec<String>,
-    /// Learned from the witness runs before a comparison.
-    #[serde(skip)]
-    pub(crate) testimony: Testimony,
     /// Set by `try --against`: the entries of `ignore` that the references need not have.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
@@ -174,9 +172,6 @@ pub struct StateSpec {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(skip)]
     pub(crate) is_serial: bool,
-    /// Learned from the burst before a comparison.
-    #[serde(skip)]
-    pub(crate) batching: Batching,
     /// Set by a negative control: the event that is not published.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
@@ -185,18 +180,31 @@ pub struct StateSpec {
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     #[schemars(skip)]
     pub(crate) unsent: BTreeSet<u32>,
-    /// Set when the unit starts.
-    #[serde(skip)]
-    pub(crate) ids: Option<IdScope>,
-    /// Set when the unit starts.
-    #[serde(skip)]
-    pub(crate) unique_names: UniqueNames,
-    /// Set when the unit has its servers, if a message has `{now}`.
-    #[serde(skip)]
-    pub(crate) now: Option<MessageTime>,
     /// Set by `try` and `chaos` for the unit from which they learn the service's topics and group.
     #[serde(skip)]
     pub(crate) is_discovery: bool,
+    #[serde(skip)]
+    pub(crate) generated: GeneratedValues,
+    #[serde(skip)]
+    pub(crate) learned: LearnedFacts,
+}
+
+/// The values that the runner generates when a unit starts. They differ between runs.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct GeneratedValues {
+    pub(crate) ids: Option<IdScope>,
+    pub(crate) unique_names: UniqueNames,
+    /// Set when the unit has its servers, if a message has `{now}`.
+    pub(crate) now: Option<MessageTime>,
+}
+
+/// What other runs have shown before a comparison.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct LearnedFacts {
+    /// From the burst.
+    pub(crate) batching: Batching,
+    /// From the witness runs.
+    pub(crate) testimony: Testimony,
 }
 
 /// The events that a comparison found lost or duplicated.
@@ -352,7 +360,8 @@ impl StateSpec {
         let histories = [history, references[0], references[1]];
         let unfinished = self.unfinished_run(histories, names);
         let unusable = unfinished.or_else(|| self.unusable_probe(histories, names));
-        let unusable = unusable.or_else(|| self.testimony.lack.as_ref().map(ToString::to_string));
+        let unusable =
+            unusable.or_else(|| self.learned.testimony.lack.as_ref().map(ToString::to_string));
         if let Some(reason) = unusable.or_else(|| self.unusable_reason(references[0], names)) {
             return (tally.finish_undecided(reason), EventAttribution::default());
         }
@@ -375,7 +384,7 @@ impl StateSpec {
                 continue;
             }
             ignored.extend(comparison.ignored);
-            ignored.extend(self.batching.left_out_of(reference));
+            ignored.extend(self.learned.batching.left_out_of(reference));
             timed.extend(comparison.timed);
             rows(reference).iter().for_each(|_| tally.count_item());
             match comparison.differences {

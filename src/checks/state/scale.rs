@@ -29,7 +29,8 @@ impl StateSpec {
     /// Why the references of a volume do not agree: a race within their groups is no noise.
     pub(super) fn unsteady_column(&self, [_, first, second]: &[Table; 3]) -> Option<String> {
         let label = first.label();
-        let noise = self.batching.noise.get(&label).filter(|_| self.scaled_from.is_some())?;
+        let noise =
+            self.learned.batching.noise.get(&label).filter(|_| self.scaled_from.is_some())?;
         let mask = ColumnMask::of(first, second, &self.ignore);
         let column = mask.columns().find(|column| !noise.contains(*column))?;
         Some(format!(
@@ -50,7 +51,7 @@ mod tests {
     fn a_column_may_vary_in_a_volume_only_if_it_varies_in_the_serial_runs() {
         let size = WorkloadSize { events: 10, keys: 5 };
         let mut spec = StateSpec { scaled_from: Some(size), ..StateSpec::default() };
-        spec.batching.noise.insert(String::from("t"), BTreeSet::from([String::from("at")]));
+        spec.learned.batching.noise.insert(String::from("t"), BTreeSet::from([String::from("at")]));
         let unsteady = |second| {
             let first = "key=k-1 total=5 at=a";
             spec.unsteady_column(&[first, first, second].map(|rows| table("t", rows)))

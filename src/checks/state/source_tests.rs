@@ -108,7 +108,7 @@ fn a_topic_that_describes_only_batches_need_not_notice_the_withheld_event() {
     let reference = [table("t", BOTH), batches(2)];
     let mut spec = StateSpec { withheld: Some(7), ..StateSpec::default() };
     assert_eq!(compare(&spec, &run, &reference).result, Indeterminate);
-    spec.batching.dependences.push((batches(1).label(), batching::Dependence::Rows));
+    spec.learned.batching.dependences.push((batches(1).label(), batching::Dependence::Rows));
     assert_eq!(compare(&spec, &run, &reference).result, Violated);
 }
 

@@ -145,7 +145,9 @@ impl StateSpec {
     /// checked in the reference itself. A table that depends wholly on batching is not compared.
     fn sources_to_prove<'a>(&self, reference: &'a History) -> BTreeMap<String, Vec<&'a Table>> {
         let is_source = |table: &&Table| {
-            self.judges(table) && table.kind != TableKind::Dlq && !self.batching.leaves_out(table)
+            self.judges(table)
+                && table.kind != TableKind::Dlq
+                && !self.learned.batching.leaves_out(table)
         };
         let tables: Vec<&Table> = recorded_tables(reference).filter(is_source).collect();
         let mut sources: BTreeMap<String, Vec<&Table>> = BTreeMap::new();
@@ -169,7 +171,7 @@ impl StateSpec {
         reference: &Table,
         differences: &[Difference],
     ) -> bool {
-        if self.testimony.has_ruled_on(table) {
+        if self.learned.testimony.has_ruled_on(table) {
             return false;
         }
         // Where writes cannot be counted, only a sum or a control shows a missing or extra one.

@@ -19,7 +19,7 @@ impl StateSpec {
         let has_event_rows = |table: &&Table| {
             let label = table.label();
             let is_regrouped = self.is_table_topic(table)
-                || self.batching.dependences.iter().any(|(name, _)| *name == label);
+                || self.learned.batching.dependences.iter().any(|(name, _)| *name == label);
             self.judges(table) && table.kind != TableKind::Dlq && !is_regrouped
         };
         let tables = histories.into_iter().flat_map(recorded_tables).filter(has_event_rows);

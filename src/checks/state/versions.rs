@@ -19,7 +19,7 @@ impl StateSpec {
     /// Gives the versions the same seed rows, and removes what depends on batching.
     pub(super) fn comparable(&self, versions: [Table; 3]) -> [Table; 3] {
         let mut versions = seeded::align(versions);
-        self.batching.apply(&mut versions);
+        self.learned.batching.apply(&mut versions);
         versions
     }
 

@@ -159,7 +159,7 @@ fn redacted(text: &str, endpoint: &Endpoint, events: &mut BTreeSet<String>) -> V
 /// Rewrites all ids so that they are the same in every unit, and collects their events.
 fn normalize(text: &str, endpoint: &Endpoint, events: &mut BTreeSet<String>) -> String {
     let text = endpoint.replace_generated_ids(text, events);
-    let Some(id_scope) = endpoint.check.ids else { return text };
+    let Some(id_scope) = endpoint.check.generated.ids else { return text };
     let (normalized, mentioned_events) = id_scope.normalize(&text);
     events.extend(mentioned_events);
     normalized

@@ -389,7 +389,7 @@ impl UnitTask<'_> {
     fn assign_names(&self, unit: &mut Unit, server: &Server, broker: &dyn Broker) -> UnitNames {
         let names = provision::apply_service_names(unit, self.topic_names(unit, server, broker));
         let unique_names = names.unique(unit, &self.name_prefix(server));
-        unit.update_state_check(|spec| spec.unique_names.clone_from(&unique_names));
+        unit.update_state_check(|spec| spec.generated.unique_names.clone_from(&unique_names));
         names
     }
 

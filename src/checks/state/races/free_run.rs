@@ -98,7 +98,7 @@ impl StateSpec {
         histories: [&History; 3],
     ) -> Comparison {
         let mut comparison = self.comparison(versions, histories);
-        self.testimony.amend(&versions[0], &mut comparison);
+        self.learned.testimony.amend(&versions[0], &mut comparison);
         comparison
     }
 
@@ -109,7 +109,7 @@ impl StateSpec {
         burst_id: &str,
         source: HistorySource<'_>,
     ) -> Result<(), Lack> {
-        let dependences = self.batching.dependences.iter();
+        let dependences = self.learned.batching.dependences.iter();
         let summed = dependences.filter(|(_, one)| matches!(one, Dependence::Totals(_)));
         let mut labels = Vec::from_iter(summed.map(|(label, _)| label.clone()));
         let first_id = self.references.first().filter(|_| !labels.is_empty());
@@ -124,10 +124,10 @@ impl StateSpec {
         }
         let Some(Ok(burst)) = source.load_whole(burst_id) else { return Ok(()) };
         let mut by_rows = self.without_allowances();
-        by_rows.batching.dependences.retain(|(label, _)| !labels.contains(label));
+        by_rows.learned.batching.dependences.retain(|(label, _)| !labels.contains(label));
         let Testimony { rulings, lack, .. } = by_rows.hear_witnesses(&burst, false, source);
         labels.retain(|label| rulings.get(label) == Some(&Ruling::Explained));
-        self.batching.dependences.retain(|(label, _)| !labels.contains(label));
+        self.learned.batching.dependences.retain(|(label, _)| !labels.contains(label));
         lack.map_or(Ok(()), Err)
     }
 

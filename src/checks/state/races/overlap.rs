@@ -168,7 +168,7 @@ impl StateSpec {
             tables.flat_map(rows).any(|row| row.owners.len() > 1)
         };
         let mut spec = self.without_allowances();
-        spec.batching.dependences.retain(|(label, dependence)| {
+        spec.learned.batching.dependences.retain(|(label, dependence)| {
             !(matches!(dependence, Dependence::Columns(_)) && has_shared_rows(label))
         });
         spec

@@ -30,7 +30,9 @@ use crate::workers::protocol::TOPICS_AND_SCHEMAS;
 pub(in crate::run) fn assign_id_scope(unit: &mut Unit, run: &str, index: usize) {
     let hash = sha256_of(run.as_bytes());
     let first = u32::from_str_radix(&hash[..7], 16).unwrap_or(0);
-    unit.update_state_check(|spec| spec.ids = Some(IdScope(first.wrapping_add(index as u32))));
+    unit.update_state_check(|spec| {
+        spec.generated.ids = Some(IdScope(first.wrapping_add(index as u32)))
+    });
 }
 
 /// Replaces generated topic and group names by those that the unit's services use.

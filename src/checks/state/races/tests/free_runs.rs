@@ -6,7 +6,6 @@ use super::model::{
 };
 use crate::checks::Finding;
 use crate::checks::FindingResult::{Holds, Indeterminate, Violated};
-use crate::checks::state::StateSpec;
 use crate::checks::state::batching::Dependence;
 use crate::checks::state::races::free_run::Testimony;
 use crate::checks::state::races::{Lack, Schedule};
@@ -18,7 +17,8 @@ use crate::names::setting_names::SettingNames;
 const OVERTAKEN: [Action; 2] = [Commit(2), Commit(1)];
 
 fn compare(service: &Service, history: &History, testimony: &Testimony) -> Finding {
-    let spec = StateSpec { testimony: testimony.clone(), ..service.spec.clone() };
+    let mut spec = service.spec.clone();
+    spec.learned.testimony = testimony.clone();
     spec.compare(history, service.references(), false, SettingNames::KEYS).0.finding
 }
 
@@ -166,10 +166,10 @@ fn sums_replace_rows_only_if_no_serial_run_has_those_of_the_burst() {
         service.histories.insert(String::from("burst"), Ok(burst));
         let mut spec = service.spec.clone();
         let sums = Dependence::Totals([String::from("n")].into());
-        spec.batching.dependences.push((String::from("bookings"), sums));
+        spec.learned.batching.dependences.push((String::from("bookings"), sums));
         while let Err(Lack::Runs(runs)) = spec.unlearn_sums("burst", service.source()) {
             service.run_witnesses(runs);
         }
-        assert_eq!(spec.batching.dependences.is_empty(), is_serial);
+        assert_eq!(spec.learned.batching.dependences.is_empty(), is_serial);
     }
 }

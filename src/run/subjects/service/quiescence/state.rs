@@ -80,7 +80,8 @@ impl Rows {
         let learned =
             user_data::learn_from_burst(&context.unit, tables, &self.originals, references);
         let Some(mut spec) = learned else { return false };
-        spec.batching
+        spec.learned
+            .batching
             .dependences
             .retain(|(_, one)| !matches!(one, Dependence::Columns(_) | Dependence::Rows));
         matches!(self.review(&spec, references, None), Review::Expected)
