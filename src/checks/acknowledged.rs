@@ -7,8 +7,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_distribution};
-use super::queries::{final_cursors, final_reads_done, source_positions};
-use super::{Bound, Examination, Named, Rule, Scope};
+use super::queries::{final_reads_done, source_cursors, source_positions};
+use super::{Bound, Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource};
 
@@ -31,9 +31,9 @@ impl Rule for AcknowledgedSpec {
         );
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         if !final_reads_done(history) {
-            return tally.finish_undecided("the final reads did not complete");
+            return tally.finish_undecided(Missing::FinalReads);
         }
-        let cursors = match final_cursors(history, &scope.destinations) {
+        let cursors = match source_cursors(history, &scope.destinations) {
             Ok(cursors) => cursors,
             Err(reason) => return tally.finish_undecided(reason),
         };

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{EffectAmount, final_reads_done};
-use super::{Examination, Named, Rule, Scope};
+use super::{Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind};
 use crate::names::EvidenceSource;
@@ -22,7 +22,7 @@ impl Rule for AgreesSpec {
         let expected = String::from("every key in the read model to match its latest effect");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.finish_undecided("the audit table was not fully read");
+            return tally.finish_undecided(Missing::AuditTable);
         }
         let read_model: BTreeMap<(&str, &str), (i64, i64)> = history
             .events()

@@ -10,7 +10,7 @@ use super::finding::{Tally, format_count};
 use super::queries::{
     application_commits, audited_changes, committed_entries, final_reads_done, outbox_transitions,
 };
-use super::{Examination, Named, Rule, Scope};
+use super::{Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::ReadKind;
 use crate::names::{EventSet, EvidenceSource, TopicRole};
@@ -34,7 +34,7 @@ impl Rule for AnnouncedSpec {
         if !final_reads_done(history)
             || history.log_entries(TopicRole::Source, ReadKind::Final).is_none()
         {
-            return tally.finish_undecided("the final reads did not complete");
+            return tally.finish_undecided(Missing::FinalReads);
         }
         let orders = application_commits(history);
         if orders.is_empty() {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{EffectAmount, final_reads_done};
-use super::{Examination, Named, Rule, Scope};
+use super::{Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{AuditRow, ReadKind};
 use crate::names::EvidenceSource;
@@ -26,7 +26,7 @@ impl Rule for BalanceSpec {
         let expected = format!("no key's running balance below {}", self.never_below);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.finish_undecided("the audit table was not fully read");
+            return tally.finish_undecided(Missing::AuditTable);
         }
         let mut rows: Vec<&AuditRow> = history.audit_rows(ReadKind::Final).collect();
         rows.sort_by_key(|row| row.audit_seq);

@@ -13,7 +13,7 @@ use super::queries::{
     is_consumer, lock_waits, non_consumer_processes, publish_status_by_event, source_positions,
     without_batch_index, writers_of,
 };
-use super::{Bound, Examination, Named, Rule, Scope};
+use super::{Bound, Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultProbe, FaultStage, ProbeTiming, Process, ReadKind};
@@ -36,9 +36,7 @@ impl Rule for DeliveriesSpec {
         let expected = format!("{} per event (set `{}`)", self.count.describe("delivery"), self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);
         if scope.destinations.len() > 1 {
-            return tally.finish_undecided(
-                "worker reports do not distinguish between groups or subscriptions",
-            );
+            return tally.finish_undecided(Missing::GroupOfReports);
         }
         let reported_counts = count_deliveries(history);
         let proxied_counts = count_proxied_deliveries(history);

@@ -7,14 +7,14 @@ use std::sync::{Arc, OnceLock};
 use serde::{Deserialize, Serialize};
 
 use self::dlq::{DeadLetterState, FinalDlq};
-use super::Scope;
 use super::compaction::Compaction;
 use super::deliveries::count_deliveries;
 use super::queries::{
     AuditedChanges, EventAndDestination, PublishStatus, audited_changes, committed_entries,
-    final_cursors, final_reads_done, outbox_transitions, publish_status_by_event, rejections,
-    retry_topic_backlog, without_batch_index,
+    final_reads_done, outbox_transitions, publish_status_by_event, rejections, retry_topic_backlog,
+    source_cursors, without_batch_index,
 };
+use super::{Missing, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, LogEntry, ReadKind};
@@ -170,8 +170,8 @@ pub(crate) type EventAccounts = BTreeMap<EventAndDestination, EventAccount>;
 pub(crate) fn cached_accounts(
     history: &History,
     scope: &Scope,
-) -> Result<Arc<EventAccounts>, String> {
-    let build = || accounts(history, scope).map(Arc::new);
+) -> Result<Arc<EventAccounts>, Missing> {
+    let build = || build_accounts(history, scope).map(Arc::new);
     let slot = history.cached(|_| OnceLock::new());
     let (cached_scope, cached) = slot.get_or_init(|| (scope.clone(), build()));
     if cached_scope == scope { cached.clone() } else { build() }
@@ -181,17 +181,16 @@ pub(crate) fn cached_accounts(
 ///
 /// # Errors
 /// Names the missing final read, if that leaves every event undecided.
-pub fn accounts(
-    history: &History,
-    scope: &Scope,
-) -> Result<BTreeMap<EventAndDestination, EventAccount>, String> {
+pub fn accounts(history: &History, scope: &Scope) -> Result<EventAccounts, String> {
+    build_accounts(history, scope).map_err(|missing| missing.to_string())
+}
+
+fn build_accounts(history: &History, scope: &Scope) -> Result<EventAccounts, Missing> {
     if !final_reads_done(history) {
-        return Err(String::from("the final reads did not complete"));
+        return Err(Missing::FinalReads);
     }
-    let Some(log) = history.log_entries(TopicRole::Source, ReadKind::Final) else {
-        return Err(String::from("the source topic was not fully read"));
-    };
-    let cursors = final_cursors(history, &scope.destinations)?;
+    let log = history.log_entries(TopicRole::Source, ReadKind::Final).ok_or(Missing::SourceLog)?;
+    let cursors = source_cursors(history, &scope.destinations)?;
     let dlq = FinalDlq::new(history, scope);
     let effects = history.cached(audited_changes);
     let quarantined = quarantined_copies(history);

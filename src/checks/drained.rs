@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::{
-    final_cursors, final_reads_done, outbox_transitions, retry_topic_backlog, source_positions,
+    final_reads_done, outbox_transitions, retry_topic_backlog, source_cursors, source_positions,
     without_batch_index,
 };
 use super::state::failed_requests::sent_requests;
-use super::{Examination, Finding, FindingResult, Named, Rule, Scope};
+use super::{Examination, Finding, FindingResult, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::names::Consumed;
@@ -30,12 +30,12 @@ impl Rule for DrainedSpec {
         let expected = String::from("every message acknowledged by every group or subscription");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         if !final_reads_done(history) {
-            return tally.finish_undecided("the final reads did not complete");
+            return tally.finish_undecided(Missing::FinalReads);
         }
         let Some(log) = history.log_entries(TopicRole::Source, ReadKind::Final) else {
-            return tally.finish_undecided("the source topic was not fully read");
+            return tally.finish_undecided(Missing::SourceLog);
         };
-        let cursors = match final_cursors(history, &scope.destinations) {
+        let cursors = match source_cursors(history, &scope.destinations) {
             Ok(cursors) => cursors,
             Err(reason) => return tally.finish_undecided(reason),
         };

@@ -10,7 +10,7 @@ use super::finding::{Tally, format_count, format_distribution};
 use super::queries::{
     audited_changes, audited_changes_after, final_reads_done, publish_status_by_event,
 };
-use super::{Bound, Examination, Named, Rule, Scope};
+use super::{Bound, Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource, ID_PATTERN};
 
@@ -37,7 +37,7 @@ impl Rule for EffectsSpec {
         }
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.finish_undecided("the audit table was not fully read");
+            return tally.finish_undecided(Missing::AuditTable);
         }
         let effects = match &self.after {
             None => history.cached(audited_changes),

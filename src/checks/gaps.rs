@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::finding::{Tally, format_count};
 use super::queries::{ReportedDelivery, reported_deliveries};
 use super::runner_stalls::RunnerStalls;
-use super::{Examination, Named, Rule, Scope};
+use super::{Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::starvation::Starvation;
 use crate::names::{EventSet, EvidenceSource};
@@ -42,9 +42,7 @@ impl Rule for GapsSpec {
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let mut tally = Tally::new(self.name(), self.expected(), EvidenceSource::Claimed);
         if scope.destinations.len() > 1 {
-            return tally.finish_undecided(
-                "worker reports do not distinguish between groups or subscriptions",
-            );
+            return tally.finish_undecided(Missing::GroupOfReports);
         }
         let Some(stalls) = RunnerStalls::from_history(history) else {
             return tally.finish_undecided("the runner's health was not recorded");

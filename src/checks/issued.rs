@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{audited_changes, final_reads_done, published_by_key, rejections};
-use super::{Examination, Named, Rule, Scope};
+use super::{Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::names::EvidenceSource;
 
@@ -25,7 +25,7 @@ impl Rule for IssuedSpec {
         let expected = format!("requests granted up to a stock of {} per key", self.stock);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.finish_undecided("the audit table was not fully read");
+            return tally.finish_undecided(Missing::AuditTable);
         }
         let effects = audited_changes(history);
         let rejected = rejections(history);

@@ -4,7 +4,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::disposition::{EventFate, accounts};
+use super::disposition::{EventFate, cached_accounts};
 use super::finding::{Tally, format_ids};
 use super::{Examination, FindingResult, Named, Rule, Scope};
 use crate::evidence::History;
@@ -22,14 +22,14 @@ impl Rule for LostSpec {
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("each event (set `{}`) lost: no effect and no redelivery", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
-        let event_accounts = match accounts(history, scope) {
+        let event_accounts = match cached_accounts(history, scope) {
             Ok(event_accounts) => event_accounts,
             Err(reason) => return tally.finish_undecided(reason),
         };
         let selected = history.event_ids(self.of);
         let mut lost = Vec::new();
-        for ((event, destination), account) in event_accounts {
-            if !selected.contains(&event) {
+        for ((event, destination), account) in event_accounts.iter() {
+            if !selected.contains(event) {
                 continue;
             }
             tally.count_item();
@@ -38,13 +38,13 @@ impl Rule for LostSpec {
                 EventFate::Accounted => {
                     let states: Vec<_> = account.dispositions.iter().map(serialized_name).collect();
                     let reason = format!("not lost for `{destination}`: {}", states.join(", "));
-                    tally.fail_with_reason(&event, reason);
+                    tally.fail_with_reason(event, reason);
                 }
-                EventFate::MayExist => tally.mark_undecided(&event, "possibly never published"),
-                EventFate::Undecided(reason) => tally.mark_undecided(&event, reason),
+                EventFate::MayExist => tally.mark_undecided(event, "possibly never published"),
+                EventFate::Undecided(reason) => tally.mark_undecided(event, reason),
             }
         }
-        let mut examination = tally.finish(format!("lost: {}", format_ids(&lost)));
+        let mut examination = tally.finish(format!("lost: {}", format_ids(lost)));
         if examination.finding.result == FindingResult::Holds {
             examination.finding.events = selected;
         }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_distribution};
 use super::queries::{
-    entries_including_aborted, final_cursors, keeps_acknowledged, publish_status_by_event,
+    entries_including_aborted, keeps_acknowledged, publish_status_by_event, source_cursors,
     without_batch_index,
 };
 use super::{Bound, Examination, Named, Rule, Scope};
@@ -207,7 +207,7 @@ fn trimmed_messages<'a>(
         TopicRole::Retry => &[],
     };
     let cursors: Vec<&Cursor> = match topic {
-        TopicRole::Source => match final_cursors(history, &scope.destinations) {
+        TopicRole::Source => match source_cursors(history, &scope.destinations) {
             Ok(cursors) => cursors.into_values().collect(),
             // The cursor that was not read might have retained any message.
             Err(_) => return BTreeMap::new(),

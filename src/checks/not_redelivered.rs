@@ -10,7 +10,7 @@ use super::queries::{
     ReportedDelivery, non_consumer_processes, reported_deliveries, source_positions,
     without_batch_index,
 };
-use super::{Examination, Named, Rule, Scope};
+use super::{Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind};
 use crate::names::{CallOutcome, EventSet, EvidenceSource, Operation, Position, TopicRole};
@@ -44,9 +44,7 @@ impl Rule for NotRedeliveredSpec {
         let expected = format!("no event (set `{}`) redelivered after {since}", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         if scope.destinations.len() > 1 {
-            return tally.finish_undecided(
-                "worker reports do not distinguish between groups or subscriptions",
-            );
+            return tally.finish_undecided(Missing::GroupOfReports);
         }
         let deliveries_by_event = reported_deliveries(history);
         let acks = match self.since {

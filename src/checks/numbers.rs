@@ -11,7 +11,7 @@ use super::disposition::{EventAccount, cached_accounts};
 use super::finding::Tally;
 use super::outages::{OutageMetrics, outage_metrics};
 use super::queries::{audited_changes, non_consumer_processes};
-use super::{Bound, Examination, Named, Rule, Scope};
+use super::{Bound, Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FailpointHit, SettleStep};
 use crate::evidence::starvation::Starvation;
@@ -86,7 +86,7 @@ impl Rule for NumbersSpec {
 #[derive(Default)]
 pub(crate) struct Metrics {
     /// Why the final state of the events is unknown.
-    pub read_error: Option<String>,
+    pub read_error: Option<Missing>,
     pub deliveries: u64,
     pub effects: u64,
     /// Unresolved events, listed once for each destination.

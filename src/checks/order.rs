@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{final_reads_done, reported_deliveries, source_positions};
-use super::{Examination, Named, Rule, Scope};
+use super::{Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{AuditRow, ReadKind};
 use crate::names::{EvidenceSource, LogCoordinates};
@@ -44,14 +44,12 @@ impl Rule for OrderSpec {
         let mut tally = Tally::new(self.name(), expected, grade);
         let steps = match self.by {
             OrderBy::Effect | OrderBy::FirstEffect if !final_reads_done(history) => {
-                return tally.finish_undecided("the audit table was not fully read");
+                return tally.finish_undecided(Missing::AuditTable);
             }
             OrderBy::Effect => effects(history),
             OrderBy::FirstEffect => first_effects(history),
             OrderBy::Delivery if scope.destinations.len() > 1 => {
-                return tally.finish_undecided(
-                    "worker reports do not distinguish between groups or subscriptions",
-                );
+                return tally.finish_undecided(Missing::GroupOfReports);
             }
             OrderBy::Delivery => first_deliveries(history),
         };

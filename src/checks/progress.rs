@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{is_consumer, writers_of};
-use super::{Examination, Named, Rule, Scope};
+use super::{Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::names::{CallOutcome, EventSet, EvidenceSource, Failpoint, ID_PATTERN, Operation};
@@ -35,9 +35,7 @@ impl Rule for ProgressSpec {
         );
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Claimed);
         if scope.destinations.len() > 1 && self.worker.is_none() {
-            return tally.finish_undecided(
-                "worker reports do not distinguish between groups or subscriptions",
-            );
+            return tally.finish_undecided(Missing::GroupOfReports);
         }
         let Some(window) = self.window(history) else {
             return tally

@@ -9,9 +9,10 @@ use super::aborted_reads::aborted_reads;
 use super::compaction::Compaction;
 use super::finding::{Tally, format_count};
 use super::queries::{
-    committed_entries, final_cursors, has_worker_with_role, keeps_acknowledged, without_batch_index,
+    committed_entries, has_worker_with_role, keeps_acknowledged, source_cursors,
+    without_batch_index,
 };
-use super::{Examination, Named, Rule, Scope};
+use super::{Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::names::UsedNames;
@@ -33,7 +34,7 @@ impl Rule for Published {
         );
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         if history.log_entries(TopicRole::Source, ReadKind::Final).is_none() {
-            return tally.finish_undecided("the source topic was not fully read");
+            return tally.finish_undecided(Missing::SourceLog);
         }
         let log: Vec<_> = committed_entries(history, TopicRole::Source).collect();
         let stored_ids: BTreeSet<_> =
@@ -43,7 +44,7 @@ impl Rule for Published {
             .map(|entry| (entry.event.as_deref(), without_batch_index(&entry.position)))
             .collect();
         let may_trim = !keeps_acknowledged(history);
-        let cursors = final_cursors(history, &scope.destinations);
+        let cursors = source_cursors(history, &scope.destinations);
         let compaction = Compaction::from_history(history);
         let mut trimmed = 0;
         let mut compacted = 0;

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rustc_hash::FxHashSet;
 use serde::Deserialize;
 
-use super::Scope;
+use super::{Missing, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{
@@ -117,12 +117,17 @@ pub fn final_cursors<'a>(
     history: &'a History,
     destinations: &'a BTreeSet<String>,
 ) -> Result<BTreeMap<&'a str, &'a Cursor>, String> {
+    source_cursors(history, destinations).map_err(|missing| missing.to_string())
+}
+
+pub(crate) fn source_cursors<'a>(
+    history: &'a History,
+    destinations: &'a BTreeSet<String>,
+) -> Result<BTreeMap<&'a str, &'a Cursor>, Missing> {
     let mut cursors = BTreeMap::new();
-    for destination in destinations {
-        let Some(cursor) = history.cursor(TopicRole::Source, destination, ReadKind::Final) else {
-            return Err(format!("the committed offset or cursor of `{destination}` was not read"));
-        };
-        cursors.insert(destination.as_str(), cursor);
+    for name in destinations {
+        let cursor = history.cursor(TopicRole::Source, name, ReadKind::Final);
+        cursors.insert(name.as_str(), cursor.ok_or_else(|| Missing::Cursor(name.clone()))?);
     }
     Ok(cursors)
 }

@@ -12,7 +12,7 @@ use super::finding::{Tally, format_count};
 use super::queries::{
     has_worker_with_role, keeps_acknowledged, non_consumer_processes, source_positions,
 };
-use super::{Examination, Named, Rule, Scope};
+use super::{Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind};
 use crate::names::{EvidenceSource, Failpoint, Position, Role, TopicRole};
@@ -28,7 +28,7 @@ impl Rule for ReadsSpec {
         let expected = String::from("no aborted or phantom reads");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if history.log_entries(TopicRole::Source, ReadKind::Final).is_none() {
-            return tally.finish_undecided("the source topic was not fully read");
+            return tally.finish_undecided(Missing::SourceLog);
         }
         let workload: FxHashSet<&str> =
             history.planned_events().map(|planned| planned.event.as_str()).collect();

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::{publish_status_by_event, reported_deliveries};
-use super::{Bound, Examination, Named, Rule, Scope};
+use super::{Bound, Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource};
 
@@ -29,9 +29,7 @@ impl Rule for RedeliveryCountsSpec {
     fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let mut tally = Tally::new(self.name(), self.expected(), EvidenceSource::Claimed);
         if scope.destinations.len() > 1 {
-            return tally.finish_undecided(
-                "worker reports do not distinguish between groups or subscriptions",
-            );
+            return tally.finish_undecided(Missing::GroupOfReports);
         }
         let deliveries_by_event = reported_deliveries(history);
         let statuses = publish_status_by_event(history);

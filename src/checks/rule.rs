@@ -53,3 +53,18 @@ impl Examination {
         self.caveats.push(caveat);
     }
 }
+
+/// Evidence that several checks need, and that a history lacks.
+#[derive(Debug, Clone, thiserror::Error)]
+pub(crate) enum Missing {
+    #[error("the final reads did not complete")]
+    FinalReads,
+    #[error("the source topic was not fully read")]
+    SourceLog,
+    #[error("the audit table was not fully read")]
+    AuditTable,
+    #[error("worker reports do not distinguish between groups or subscriptions")]
+    GroupOfReports,
+    #[error("the committed offset or cursor of `{0}` was not read")]
+    Cursor(String),
+}

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::finding::Tally;
 use super::queries::{final_reads_done, settle_step_done, source_positions};
-use super::{Examination, Named, Rule, Scope};
+use super::{Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind, SettleStep};
 use crate::names::{EvidenceSource, TopicRole};
@@ -19,7 +19,7 @@ impl Rule for Settled {
         let expected = String::from("no changes after the final reads");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.finish_undecided("the final reads did not complete");
+            return tally.finish_undecided(Missing::FinalReads);
         }
         let positions_by_event = history.cached(source_positions);
         for destination in &scope.destinations {

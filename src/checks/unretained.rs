@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_ids};
-use super::queries::final_cursors;
+use super::queries::source_cursors;
 use super::{Examination, FindingResult, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, ReadKind, TopicCounts};
@@ -110,7 +110,7 @@ fn dlq_events_after(history: &History, seq: u64) -> Option<BTreeSet<&str>> {
 /// An event is not lost while its source message can still be redelivered.
 fn check_source_acked(history: &History, scope: &Scope, ids: &BTreeSet<String>, tally: &mut Tally) {
     let Some(log) = history.log_entries(TopicRole::Source, ReadKind::Final) else { return };
-    let cursors = final_cursors(history, &scope.destinations).unwrap_or_default();
+    let cursors = source_cursors(history, &scope.destinations).unwrap_or_default();
     for entry in log {
         if let Some(event) = &entry.event
             && ids.contains(event)

@@ -73,7 +73,7 @@ pub async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> u8 {
 
 /// The saved plan of these cells, with the messages and variables that only the suites have.
 fn complete_plan(earlier: &SavedRun, cells: &BTreeSet<String>) -> Result<Plan, String> {
-    let mut plan = earlier.plan_for(cells)?;
+    let mut plan = earlier.plan_for(cells).map_err(|error| error.to_string())?;
     let command = &earlier.report.run.command;
     if !secrets::restore_inputs(&mut plan, || Suites::load(&suite_paths(command), None).loaded) {
         return Err(format!(

@@ -16,6 +16,16 @@ const SUBSET: [&str; 3] = ["--filter", "--without", "--only-controls"];
 /// Options that select versions and repetitions.
 const MATRIX: [&str; 5] = ["--set", "--clients", "--producer", "--pin", "--repeat"];
 
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum MergeError {
+    #[error("there is nothing to merge")]
+    NoParts,
+    #[error("{} differ in {setting}: {}", .dirs.join(" and "), .values.join(", "))]
+    OtherRun { dirs: [String; 2], setting: &'static str, values: [String; 2] },
+    #[error("the parts define {0} differently; rerun each folder in parts/ separately")]
+    ConflictingUnit(String),
+}
+
 pub(crate) fn sort_by_start(parts: &mut [RunPart]) {
     parts.sort_by_cached_key(|part| (part.report.run.started.clone(), part.name.clone()));
 }
@@ -37,9 +47,9 @@ pub(crate) fn effective_results(parts: &[RunPart]) -> BTreeMap<&str, (usize, &Ce
     results
 }
 
-pub(super) fn merged_report(parts: &[RunPart], root_hash: String) -> Result<RunReport, String> {
+pub(super) fn merged_report(parts: &[RunPart], root_hash: String) -> Result<RunReport, MergeError> {
     require_same_run(parts)?;
-    let (first, rest) = parts.split_first().ok_or("there is nothing to merge")?;
+    let (first, rest) = parts.split_first().ok_or(MergeError::NoParts)?;
     let mut run = RunInfo { root_hash, ..first.report.run.clone() };
     for part in rest {
         add_run_info(&mut run, &part.report.run);
@@ -120,7 +130,7 @@ pub(crate) fn summary(parts: &[RunPart], cells: &[CellReport]) -> Summary {
 }
 
 /// Rejects parts of different runs, whose merged report would describe a run that never happened.
-pub(crate) fn require_same_run(parts: &[RunPart]) -> Result<(), String> {
+pub(crate) fn require_same_run(parts: &[RunPart]) -> Result<(), MergeError> {
     for (previous, part) in parts.iter().zip(parts.iter().skip(1)) {
         let left = &previous.report.run;
         let right = &part.report.run;
@@ -135,11 +145,9 @@ pub(crate) fn require_same_run(parts: &[RunPart]) -> Result<(), String> {
             ("seed", &left.seed.to_string(), &right.seed.to_string()),
         ] {
             if left_value != right_value {
-                return Err(format!(
-                    "{} and {} differ in {setting}: {left_value}, {right_value}",
-                    previous.dir.display(),
-                    part.dir.display()
-                ));
+                let dirs = [previous, part].map(|one| one.dir.display().to_string());
+                let values = [left_value.clone(), right_value.clone()];
+                return Err(MergeError::OtherRun { dirs, setting, values });
             }
         }
     }

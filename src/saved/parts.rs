@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use super::combine::MergeError;
 use super::{
     EvidenceError, PLAN_FILE, RUN_FILE, RunFile, VerifiedEvidence, combine, evidence_error,
     evidence_path, name_and_hash,
@@ -153,9 +154,9 @@ impl SavedRun {
     }
 
     /// One plan for these cells, with each shared unit once.
-    pub(crate) fn plan_for(&self, cells: &BTreeSet<String>) -> Result<Plan, String> {
+    pub(crate) fn plan_for(&self, cells: &BTreeSet<String>) -> Result<Plan, MergeError> {
         let mut plans = self.parts.iter().map(|part| part.evidence.plan.clone().keep_cells(cells));
-        let mut merged = plans.next().ok_or("the run has no parts")?;
+        let mut merged = plans.next().ok_or(MergeError::NoParts)?;
         for plan in plans {
             let mut remaining = cells.clone();
             for cell in &merged.cells {
@@ -167,10 +168,7 @@ impl SavedRun {
                 match merged.units.iter().find(|existing| existing.id == unit.id) {
                     None => merged.units.push(unit),
                     Some(existing) if *existing == unit => {}
-                    Some(_) => {
-                        let fix = "rerun each folder in parts/ separately";
-                        return Err(format!("the parts define {} differently; {fix}", unit.id));
-                    }
+                    Some(_) => return Err(MergeError::ConflictingUnit(unit.id)),
                 }
             }
         }

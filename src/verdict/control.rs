@@ -58,14 +58,10 @@ fn confirm_caught(
     judged: &JudgedUnit<'_>,
 ) -> Result<String, EvidenceProblem> {
     let problem = judged.invalidating_problem().cloned().or_else(|| judged.unconfirmed_fault());
-    match problem {
-        Some(problem) => Err(problem),
-        None => confirm_failure(control, judged)
-            .map_err(|reason| EvidenceProblem::new(Cause::ControlNotCaught, reason)),
+    if let Some(problem) = problem {
+        return Err(problem);
     }
-}
-
-fn confirm_failure(control: &ControlRef, judged: &JudgedUnit<'_>) -> Result<String, String> {
+    let uncaught = |reason: String| Err(EvidenceProblem::new(Cause::ControlNotCaught, reason));
     let check = &control.caught_by;
     let failures = expected_failures(control, judged);
     let mut findings_of_check = judged.findings.iter().filter(|finding| finding.check == *check);
@@ -73,32 +69,32 @@ fn confirm_failure(control: &ControlRef, judged: &JudgedUnit<'_>) -> Result<Stri
     if let Some(event) = judged.unit.state_check().and_then(|state| state.withheld).map(event_id) {
         if failures.is_empty() {
             let observed: String = findings_of_check.map(describe_finding).collect();
-            return Err(format!("a loss of {event} would go unnoticed ({observed})"));
+            return uncaught(format!("a loss of {event} would go unnoticed ({observed})"));
         }
         return Ok(format!("{check} failed without {event}"));
     }
     let Some(affected) = judged.affected_events.get(&control.strikes).filter(|ids| !ids.is_empty())
     else {
-        return Err(format!("its defect affects no events (set `{}`)", control.strikes));
+        return uncaught(format!("its defect affects no events (set `{}`)", control.strikes));
     };
     if failures.is_empty() {
         let observed = findings_of_check.next().map(describe_finding);
         let observed = observed.as_deref().unwrap_or("the check did not run");
-        return Err(format!("{check} did not fail: {observed}"));
+        return uncaught(format!("{check} did not fail: {observed}"));
     }
     let detected: BTreeSet<&String> = failures.iter().flat_map(|finding| &finding.events).collect();
     let missed: Vec<_> = affected.iter().filter(|event| !detected.contains(event)).collect();
     if !missed.is_empty() {
-        return Err(format!("{check} did not fail on {}", format_ids(missed)));
+        return uncaught(format!("{check} did not fail on {}", format_ids(missed)));
     }
     // Other checks may fail on the same events. A failure on any other event has another cause.
     for finding in judged.failed_findings() {
         if finding.events.is_empty() {
             let observed = describe_finding(finding);
-            return Err(format!("a check failed without naming an event: {observed}"));
+            return uncaught(format!("a check failed without naming an event: {observed}"));
         }
         if !finding.events.is_subset(affected) {
-            return Err(format!(
+            return uncaught(format!(
                 "{} also failed on {}, which the defect does not affect",
                 finding.check,
                 format_ids(finding.events.difference(affected))

@@ -43,9 +43,7 @@ impl HangEvidence<'_> {
     pub(super) fn find_hang(&self) -> Option<Result<String, EvidenceProblem>> {
         let symptom = match (self.overdue_publish(), self.ignored_sigterm()) {
             (_, Some(Ok(symptom))) | (Some(symptom), _) => symptom,
-            (None, Some(Err(excuse))) => {
-                return Some(Err(EvidenceProblem::new(Cause::Deadline, excuse)));
-            }
+            (None, Some(Err(excuse))) => return Some(Err(excuse)),
             (None, None) => self.expired_publishes().or_else(|| self.idle_worker())?,
         };
         // Beside a service, a protocol worker is ackproof's own tool and not the subject.
@@ -92,24 +90,25 @@ impl HangEvidence<'_> {
     }
 
     /// A worker finishes its delivery before it stops. `Err` if a timer or a fault can delay that.
-    fn ignored_sigterm(&self) -> Option<Result<String, String>> {
+    fn ignored_sigterm(&self) -> Option<Result<String, EvidenceProblem>> {
         let (process, waited_s) = self.history.global_events().find_map(|event| match event {
             Event::StopIgnored { process, waited_s } => Some((process, *waited_s)),
             _ => None,
         })?;
         let symptom = format!("{process} was still running {waited_s} s after SIGTERM");
+        let excuse = |delay: &str| {
+            EvidenceProblem::new(Cause::Deadline, format!("{symptom}, which {delay} can explain"))
+        };
         let timer = self.worker_spec(process).map(|spec| timers::longest(self.unit, spec));
         if let Some((timer, _)) = timer.filter(|(_, ms)| ms / 1000 > waited_s) {
-            return Some(Err(format!("{symptom}, which {timer} can explain")));
+            return Some(Err(excuse(&timer)));
         }
         // After an administrative action, the broker rejects requests instead of ignoring them.
         let blocking_fault = self
             .triggered_faults()
             .find(|fault| !matches!(fault, FaultSpec::Admin(_)) && !self.is_over(fault));
         Some(match blocking_fault {
-            Some(fault) => {
-                Err(format!("{symptom}, which {} can explain", format_fault(fault.id())))
-            }
+            Some(fault) => Err(excuse(&format_fault(fault.id()))),
             None => Ok(symptom),
         })
     }

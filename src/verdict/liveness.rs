@@ -11,7 +11,7 @@ use super::timers;
 use crate::checks::disposition::{Disposition, EventAccount, EventFate, cached_accounts};
 use crate::checks::format_ids;
 use crate::checks::queries::{
-    EventAndDestination, PublishStatus, final_cursors, outbox_transitions,
+    EventAndDestination, PublishStatus, outbox_transitions, source_cursors,
 };
 use crate::completion::limits::{
     CRASH_LOOP_EXITS, DEADLINE_SHARE, NACK_DELAY, REACTION, REDELIVERY_LOOP, SLOWNESS_FACTOR,
@@ -155,7 +155,7 @@ impl Backlog {
     pub(super) fn from_slice(unit: &Unit, history: &History, progress: &Progress) -> Option<Self> {
         let activity = Activity::until_timeout(history)?.with_pauses(history, progress);
         let accounts = cached_accounts(history, &unit.scope).ok()?;
-        let cursors = final_cursors(history, &unit.scope.destinations).ok()?;
+        let cursors = source_cursors(history, &unit.scope.destinations).ok()?;
         let outbox = outbox_transitions(history);
         let mut backlog = downstream::backlog(history, &activity, unit.limits.deadline_s);
         for (key, account) in accounts.iter() {

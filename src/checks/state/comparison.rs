@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::diff::{ColumnMask, Difference, rows};
+use super::incomparable::Incomparable;
 use super::metadata::is_delivery_metadata;
 use super::timed_columns::{self, Snapshot};
 use super::times::{RunPeriod, SLACK_MS};
@@ -12,7 +13,7 @@ use crate::evidence::secrets::digests_in;
 
 pub(super) struct Comparison {
     /// An error if the fault-free runs do not agree on a state.
-    pub(super) differences: Result<Vec<Difference>, String>,
+    pub(super) differences: Result<Vec<Difference>, Incomparable>,
     /// Columns whose values were not compared, as `table.column`.
     pub(super) ignored: Vec<String>,
     /// Columns that were compared with a tolerance.
@@ -51,8 +52,7 @@ impl Comparison {
         // an extra or missing write.
         match (&mut differences, shifted.first()) {
             (Ok(untimed), Some(shift)) if untimed.is_empty() && actual.writes == first.writes => {
-                let caveat = "but the table had no extra write, so the time may be random";
-                differences = Err(format!("{}, {caveat}", shift.text));
+                differences = Err(Incomparable::RandomTime { difference: shift.text.clone() });
             }
             (Ok(untimed), _) => untimed.extend(shifted),
             (Err(_), _) => {}

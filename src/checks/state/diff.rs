@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::changes::{FieldChange, RowChange};
+use super::incomparable::Incomparable;
 use super::metadata::is_delivery_metadata;
 use super::{EventAttribution, seeded};
 use crate::checks::format_count;
@@ -214,16 +215,16 @@ impl ColumnMask {
         table: &Table,
         [first, second]: [&Table; 2],
         history: &History,
-    ) -> Result<Vec<Difference>, String> {
+    ) -> Result<Vec<Difference>, Incomparable> {
         if seeded::has_seed([table, first, second]) {
             return seeded::compare_sizes([table, first, second]);
         }
         let label = first.label();
         if [table, first, second].iter().any(|version| version.rows.is_none()) {
-            return Err(format!("{label} is too large to compare"));
+            return Err(Incomparable::TooLarge { label });
         }
         let Some(expected) = self.expected_groups([first, second]) else {
-            return Err(format!("{label} differs between two fault-free runs"));
+            return Err(Incomparable::Unstable { label });
         };
         let actual = self.group(table);
         let mut extra: BTreeMap<_, _> =

@@ -151,7 +151,7 @@ impl Disclosure<'_> {
         let mut differences = match comparison.differences {
             Ok(differences) => differences,
             Err(_) if self.is_control => return Vec::new(),
-            Err(reason) => return vec![reason],
+            Err(reason) => return vec![reason.to_string()],
         };
         let mut texts: Vec<String> =
             differences.iter().filter_map(|difference| self.changed_sum(difference)).collect();

@@ -22,6 +22,7 @@ mod extra_rows;
 pub(crate) mod failed_requests;
 pub(crate) mod footprints;
 pub(crate) mod ignored;
+mod incomparable;
 mod kinds;
 #[cfg(test)]
 mod message_tests;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::diff::{ColumnMask, Difference, rows};
 use super::disclosure::Originals;
+use super::incomparable::Incomparable;
 use super::times::{RunPeriod, TimedValue};
 use super::{StateSpec, footprints, recorded_tables};
 use crate::completion::limits::{BRIEF_REST, DUE_TIME_LIMIT};
@@ -263,7 +264,7 @@ impl StateSpec {
         references: [&History; 2],
         differences: &[Difference],
         names: SettingNames,
-    ) -> Result<Option<String>, String> {
+    ) -> Result<Option<String>, Incomparable> {
         let Some(first) = differences.first() else { return Ok(None) };
         let may_be_pending = !has_duplicate(differences);
         let last_decision = history.global_events().rev().find_map(|event| match event {
@@ -275,7 +276,7 @@ impl StateSpec {
                 return Ok(Some(format!("; the service stayed idle after the time in {column}")));
             }
             Some(Decision::GaveUp(reason @ GiveUp::DistantDueTime { .. })) if may_be_pending => {
-                return Err(format!("the service {reason}"));
+                return Err(Incomparable::GaveUp(reason.clone()));
             }
             _ => {}
         }
@@ -296,7 +297,7 @@ impl StateSpec {
             Review::Unfinished(MissingWork { leasing_table: Some(table), .. })
                 if may_be_pending =>
             {
-                Err(format!("{}, but a job may be pending in {table}: {advice}", first.text))
+                Err(Incomparable::PendingJob { difference: first.text.clone(), table, advice })
             }
             _ => Ok(Some(format!("; {advice}"))),
         }

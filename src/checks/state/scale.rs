@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::StateSpec;
 use super::diff::ColumnMask;
+use super::incomparable::Incomparable;
 use crate::evidence::event::table::Table;
 
 /// The size of a workload.
@@ -27,16 +28,13 @@ impl StateSpec {
     }
 
     /// Why the references of a volume do not agree: a race within their groups is no noise.
-    pub(super) fn unsteady_column(&self, [_, first, second]: &[Table; 3]) -> Option<String> {
+    pub(super) fn unsteady_column(&self, [_, first, second]: &[Table; 3]) -> Option<Incomparable> {
         let label = first.label();
         let noise =
             self.learned.batching.noise.get(&label).filter(|_| self.scaled_from.is_some())?;
         let mask = ColumnMask::of(first, second, &self.ignore);
         let column = mask.columns().find(|column| !noise.contains(*column))?;
-        Some(format!(
-            "{label}.{column} differs between two fault-free runs with many events, but not \
-             between two with one event at a time, which suggests a race"
-        ))
+        Some(Incomparable::UnstableAtScale { label, column: column.clone() })
     }
 }
 
@@ -57,6 +55,9 @@ mod tests {
             spec.unsteady_column(&[first, first, second].map(|rows| table("t", rows)))
         };
         assert_eq!(unsteady("key=k-1 total=5 at=b"), None);
-        assert!(unsteady("key=k-1 total=4 at=b").is_some_and(|why| why.starts_with("t.total")));
+        assert!(
+            unsteady("key=k-1 total=4 at=b")
+                .is_some_and(|why| why.to_string().starts_with("t.total"))
+        );
     }
 }

@@ -6,18 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::changes::RowChange;
 use super::diff::Difference;
+use super::incomparable::{Incomparable, SeedObstacle};
 use crate::checks::format_count;
 use crate::evidence::event::table::{REFERENCED_EVENT_SUFFIX, Row, Seed, Table, is_within};
 
 /// The values by which a seeded row is recognised in another run.
 type StableValues<'a> = Vec<(&'a String, &'a String)>;
-
-/// Why the changes of three runs cannot be compared.
-#[derive(Debug, Clone, Copy)]
-enum Obstacle {
-    UnknownChanges,
-    DifferentSeeds,
-}
 
 /// Takes a run and its two references. They keep their seeds only if they cannot be compared.
 pub(super) fn align(mut versions: [Table; 3]) -> [Table; 3] {
@@ -35,7 +29,7 @@ pub(super) fn has_seed(versions: [&Table; 3]) -> bool {
 }
 
 /// Versions that cannot be aligned can still differ in their number of rows.
-pub(super) fn compare_sizes(versions: [&Table; 3]) -> Result<Vec<Difference>, String> {
+pub(super) fn compare_sizes(versions: [&Table; 3]) -> Result<Vec<Difference>, Incomparable> {
     let label = versions[1].label();
     let seeds = versions.iter().filter_map(|table| table.seed.as_ref());
     let initial_sizes: BTreeSet<u64> = seeds.map(|seed| seed.initial_rows).collect();
@@ -54,11 +48,8 @@ pub(super) fn compare_sizes(versions: [&Table; 3]) -> Result<Vec<Difference>, St
         };
         return Ok(vec![Difference { text, events: Default::default(), change }]);
     }
-    let problem = match untouched_rows(versions) {
-        Err(Obstacle::DifferentSeeds) => "had other rows before the first event in another run",
-        _ => "had too many changes to compare, or was created or altered during a run",
-    };
-    Err(format!("{label} {problem}; seed it with at most {} rows", Seed::THRESHOLD))
+    let obstacle = untouched_rows(versions).err().unwrap_or(SeedObstacle::UnknownChanges);
+    Err(Incomparable::Seeded { label, obstacle })
 }
 
 fn final_size(table: &Table) -> Option<u64> {
@@ -69,10 +60,10 @@ fn final_size(table: &Table) -> Option<u64> {
 }
 
 /// For each run, the seeded rows that it still has, and that another run has changed.
-fn untouched_rows(versions: [&Table; 3]) -> Result<[Vec<Row>; 3], Obstacle> {
+fn untouched_rows(versions: [&Table; 3]) -> Result<[Vec<Row>; 3], SeedObstacle> {
     let seeds = versions.map(|table| table.rows.as_ref().and(table.seed.as_deref()));
     let [Some(run), Some(first), Some(second)] = seeds else {
-        return Err(Obstacle::UnknownChanges);
+        return Err(SeedObstacle::UnknownChanges);
     };
     // A default such as `now()` gives each seed other values.
     let volatile_columns = differing_columns(first, second);
@@ -83,13 +74,13 @@ fn untouched_rows(versions: [&Table; 3]) -> Result<[Vec<Row>; 3], Obstacle> {
         && own_columns.is_subset(&(&volatile_columns | &clocks))
         && (volatile_columns.is_empty() || first.removed.len() == second.removed.len());
     if !are_alike {
-        return Err(Obstacle::DifferentSeeds);
+        return Err(SeedObstacle::DifferentSeeds);
     }
     let mut volatile_fields = differing_fields([first, second], &volatile_columns);
     volatile_fields.extend(&own_columns & &clocks);
     let untouched = removed_only_by_others([run, first, second], &volatile_fields);
     if may_be_same_row(&untouched[0], &untouched[1], &own_columns) {
-        return Err(Obstacle::DifferentSeeds);
+        return Err(SeedObstacle::DifferentSeeds);
     }
     Ok(untouched)
 }

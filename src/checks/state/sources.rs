@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::changes::{RowChange, TableChanges};
 use super::diff::{Difference, is_reordering, rows};
+use super::incomparable::Incomparable;
 use super::{StateSpec, recorded_tables};
 use crate::checks::caveat::Caveat;
 use crate::evidence::History;
@@ -110,7 +111,7 @@ impl StateSpec {
         references: [&History; 2],
         is_ordered: bool,
         names: SettingNames,
-    ) -> Result<Vec<Caveat>, String> {
+    ) -> Result<Vec<Caveat>, Incomparable> {
         let Some(withheld) = self.withheld.map(event_id) else {
             let mut probes = self.judged_probes(references[0]);
             probes.retain(|probe| !has_seen_commits(history, probe));
@@ -129,12 +130,8 @@ impl StateSpec {
                 continue;
             }
             if !tables.iter().all(|table| is_unaffected(table, &withheld, &changes)) {
-                return Err(format!(
-                    "{source} is unproven, because it shows no difference without {withheld}; \
-                     check that it has a value that this event changes and that is not ignored, or \
-                     add it to {}",
-                    names.ignore
-                ));
+                let setting = names.ignore;
+                return Err(Incomparable::UnprovenSource { name: source, withheld, setting });
             }
             caveats.push(Caveat::UnprovenSource { source, withheld: withheld.clone() });
         }

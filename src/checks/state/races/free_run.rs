@@ -18,6 +18,7 @@ use crate::checks::state::changes::RowChange;
 use crate::checks::state::comparison::Comparison;
 use crate::checks::state::dead_letters::redriven_events;
 use crate::checks::state::diff::{Difference, is_reordering, rows};
+use crate::checks::state::incomparable::Incomparable;
 use crate::checks::state::order::{breaks_key_order, spans_topics};
 use crate::checks::state::questions::Question;
 use crate::checks::state::{StateSpec, footprints, recorded_tables, version_in};
@@ -72,10 +73,7 @@ impl Testimony {
             comparison.differences.as_ref().is_ok_and(|all| all.iter().all(is_time));
         match ruling {
             Ruling::Wrong(differences) => comparison.differences = Ok(differences.clone()),
-            Ruling::Undecided => {
-                let reason = "events took turns with their transactions, and no serial run gives";
-                comparison.differences = Err(format!("{reason} the rows of {label}"));
-            }
+            Ruling::Undecided => comparison.differences = Err(Incomparable::Interleaved(label)),
             Ruling::Explained | Ruling::Excused if has_only_times => {}
             Ruling::Explained | Ruling::Excused => comparison.differences = Ok(Vec::new()),
         }
@@ -346,7 +344,7 @@ impl<'a> Hearing<'a> {
         Ok(testimony)
     }
 
-    fn against_references(&self, table: &Table) -> Result<Vec<Difference>, String> {
+    fn against_references(&self, table: &Table) -> Result<Vec<Difference>, Incomparable> {
         let [first, second] = self.references;
         let table = version_in(self.history, table);
         let versions = self.spec.readable_versions(&table, self.references);

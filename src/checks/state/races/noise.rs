@@ -8,6 +8,7 @@ use super::{Lack, Schedule, Witnesses, checkpoints, final_state, publish_order, 
 use crate::checks::finding::MAX_LISTED;
 use crate::checks::state::changes::RowChange;
 use crate::checks::state::diff::{ANY, ColumnMask, Difference, rows};
+use crate::checks::state::incomparable::Incomparable;
 use crate::checks::state::versions::version_among;
 use crate::checks::state::{StateSpec, disclosure};
 use crate::evidence::History;
@@ -190,7 +191,7 @@ impl<'a> Comparer<'a> {
         &self,
         actual: &State<'_>,
         expected: &State<'_>,
-    ) -> Result<Differences, String> {
+    ) -> Result<Differences, Incomparable> {
         let mut differences = Differences::new();
         for versions in self.readable_versions(actual, expected) {
             let of_table = self.spec.comparison(&versions, self.histories()).differences?;

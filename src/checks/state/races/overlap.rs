@@ -12,6 +12,7 @@ use crate::checks::state::batching::Dependence;
 use crate::checks::state::changes::RowChange;
 use crate::checks::state::dead_letters::dlq_events;
 use crate::checks::state::diff::rows;
+use crate::checks::state::incomparable::Incomparable;
 use crate::checks::state::questions::{Question, describe};
 use crate::checks::state::{StateSpec, recorded_tables};
 use crate::checks::{Examination, format_count, format_ids};
@@ -68,8 +69,8 @@ pub(crate) enum Undecided {
          service chooses them at random, check them with `expect`, and add the table to `ignore`"
     )]
     Random(String),
-    #[error("{0}")]
-    Incomparable(String),
+    #[error(transparent)]
+    Incomparable(Incomparable),
     #[error("{}", describe(.0, SettingNames::KEYS))]
     Asks(BTreeSet<Question>),
 }

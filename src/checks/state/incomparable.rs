@@ -1,0 +1,41 @@
+//! The reasons why a comparison of states decides nothing. Saved reports contain their text.
+
+use crate::evidence::event::decision::GiveUp;
+use crate::evidence::event::table::Seed;
+
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+pub(crate) enum Incomparable {
+    #[error("{label} is too large to compare")]
+    TooLarge { label: String },
+    #[error("{label} differs between two fault-free runs")]
+    Unstable { label: String },
+    #[error(
+        "{label}.{column} differs between two fault-free runs with many events, but not between \
+         two with one event at a time, which suggests a race"
+    )]
+    UnstableAtScale { label: String, column: String },
+    #[error("{label} {obstacle}; seed it with at most {} rows", Seed::THRESHOLD)]
+    Seeded { label: String, obstacle: SeedObstacle },
+    #[error("{difference}, but the table had no extra write, so the time may be random")]
+    RandomTime { difference: String },
+    #[error("events took turns with their transactions, and no serial run gives the rows of {0}")]
+    Interleaved(String),
+    #[error("the service {0}")]
+    GaveUp(GiveUp),
+    #[error("{difference}, but a job may be pending in {table}: {advice}")]
+    PendingJob { difference: String, table: String, advice: String },
+    #[error(
+        "{name} is unproven, because it shows no difference without {withheld}; check that it has \
+         a value that this event changes and that is not ignored, or add it to {setting}"
+    )]
+    UnprovenSource { name: String, withheld: String, setting: &'static str },
+}
+
+/// Why the changes of three runs to a seeded table cannot be compared.
+#[derive(Debug, Clone, Copy, PartialEq, thiserror::Error)]
+pub(crate) enum SeedObstacle {
+    #[error("had too many changes to compare, or was created or altered during a run")]
+    UnknownChanges,
+    #[error("had other rows before the first event in another run")]
+    DifferentSeeds,
+}
