@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
-use super::queries::{final_reads_done, publish_status_by_event};
+use super::queries::{final_reads_done, unsent_events};
 use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -38,13 +38,11 @@ impl Rule for AnswersSpec {
             })
             .collect();
         let with_result: BTreeSet<&str> = stored.iter().map(|(event, _)| *event).collect();
-        let publishes = publish_status_by_event(history);
+        let maybe_unsent = unsent_events(history, scope);
         let mut results = 0;
         let mut unsent = 0;
         for event in history.event_ids(self.of) {
-            let may_be_unsent =
-                publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
-            if may_be_unsent && !with_result.contains(event.as_str()) {
+            if maybe_unsent.contains(&event) && !with_result.contains(event.as_str()) {
                 unsent += 1;
                 continue;
             }

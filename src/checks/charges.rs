@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_distribution};
-use super::queries::{final_reads_done, publish_status_by_event};
+use super::queries::{final_reads_done, unsent_events};
 use super::{Bound, Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -39,14 +39,12 @@ impl Rule for ChargesSpec {
                 *charges_by_event.entry(event).or_default() += u64::from(*charged);
             }
         }
-        let publishes = publish_status_by_event(history);
+        let maybe_unsent = unsent_events(history, scope);
         let mut events_by_count = BTreeMap::new();
         let mut unsent = 0;
         for event in history.event_ids(self.of) {
             let charges = charges_by_event.get(event.as_str()).copied().unwrap_or(0);
-            let may_be_unsent =
-                publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
-            if charges == 0 && may_be_unsent {
+            if charges == 0 && maybe_unsent.contains(&event) {
                 unsent += 1;
                 continue;
             }

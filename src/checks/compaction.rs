@@ -52,7 +52,7 @@ impl<'a> Compaction<'a> {
     }
 }
 
-fn partition(position: &Position) -> Option<i32> {
+pub(super) fn partition(position: &Position) -> Option<i32> {
     match position.place {
         LogCoordinates::Offset { partition, .. } => Some(partition),
         LogCoordinates::Entry { .. } => None,

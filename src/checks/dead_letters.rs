@@ -10,14 +10,13 @@ use serde::{Deserialize, Serialize};
 use super::finding::{Tally, format_count, format_ids};
 use super::late_redeliveries::repeated_dead_letters;
 use super::preserved_fields::Kept;
-use super::queries::{
-    committed_entries, is_unsent_in_chaos, keeps_acknowledged, without_batch_index,
-};
+use super::queries::{committed_entries, keeps_acknowledged, unsent_events, without_batch_index};
 use super::required_properties::{Carried, FieldCheck, PropertyVerifier};
 use super::{Bound, Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, LogEntry, PlannedEvent, ReadKind};
 use crate::names::{EventSet, EvidenceSource, Position, TopicRole};
+use crate::spec::chaos::ChaosSpec;
 
 /// Checks the messages in the dead letter queue (DLQ).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -61,7 +60,9 @@ impl Rule for DeadLettersSpec {
         let redriven = redriven_events(history);
         let repeated = LazyCell::new(|| repeated_dead_letters(history));
         let broker_trims = !keeps_acknowledged(history);
-        for event in selected.iter().filter(|event| !is_unsent_in_chaos(history, scope, event)) {
+        let is_chaos = ChaosSpec::find(&scope.faults).is_some();
+        let unsent = if is_chaos { unsent_events(history, scope) } else { BTreeSet::new() };
+        for event in selected.difference(&unsent) {
             let copies = dead_letters.get(event.as_str()).map_or(0, BTreeMap::len) as u64;
             let was_redriven = redriven.contains(event.as_str());
             let is_excess_repeated = || {
@@ -98,13 +99,7 @@ impl Rule for DeadLettersSpec {
             }
             let Some(planned) = workload.get(event).copied() else { continue };
             for copy in copies.values() {
-                if let Some(reason) = self.find_alteration(planned, copy) {
-                    tally.fail_with_reason(event, format!("at {}: {reason}", copy.position));
-                }
-                if let Some(verifier) = &verifier {
-                    self.check_properties(verifier, planned, copy, &mut tally);
-                }
-                self.check_preserved_fields(history, planned, copy, &mut tally);
+                self.check_copy(history, verifier.as_ref(), planned, copy, &mut tally);
             }
         }
         let total_copies = dead_letters.values().map(|copies| copies.len() as u64).sum();
@@ -137,45 +132,37 @@ impl DeadLettersSpec {
         text
     }
 
-    fn check_properties<'a>(
+    fn check_copy<'a>(
         &self,
-        verifier: &PropertyVerifier<'a>,
+        history: &History,
+        verifier: Option<&PropertyVerifier<'a>>,
         planned: &'a PlannedEvent,
         copy: &'a LogEntry,
         tally: &mut Tally,
     ) {
         let event = planned.event.as_str();
-        for (name, required) in &self.carries {
-            match verifier.verify(name, required, copy, planned) {
-                FieldCheck::Passed => tally.limit_grade(verifier.grade(required, event)),
-                FieldCheck::Failed(reason) => {
-                    tally.limit_grade(verifier.grade(required, event));
-                    tally.fail_with_reason(event, format!("at {}: {reason}", copy.position));
+        let alteration = self.find_alteration(planned, copy);
+        let mut results = Vec::from_iter(alteration.map(FieldCheck::Failed));
+        if let Some(verifier) = verifier {
+            for (name, required) in &self.carries {
+                let mut result = verifier.verify(name, required, copy, planned);
+                match &mut result {
+                    FieldCheck::Undecided(reason) => {
+                        *reason = format!("property '{name}': {reason}")
+                    }
+                    _ => tally.limit_grade(verifier.grade(required, event)),
                 }
-                FieldCheck::Undecided(reason) => {
-                    tally.mark_undecided(event, format!("property '{name}': {reason}"));
-                }
+                results.push(result);
             }
         }
-    }
-
-    fn check_preserved_fields(
-        &self,
-        history: &History,
-        planned: &PlannedEvent,
-        copy: &LogEntry,
-        tally: &mut Tally,
-    ) {
-        for field in &self.keeps {
-            match field.verify(history, planned, copy) {
+        results.extend(self.keeps.iter().map(|field| field.verify(history, planned, copy)));
+        for result in results {
+            match result {
                 FieldCheck::Passed => {}
                 FieldCheck::Failed(reason) => {
-                    tally.fail_with_reason(
-                        &planned.event,
-                        format!("at {}: {reason}", copy.position),
-                    );
+                    tally.fail_with_reason(event, format!("at {}: {reason}", copy.position))
                 }
-                FieldCheck::Undecided(reason) => tally.mark_undecided(&planned.event, reason),
+                FieldCheck::Undecided(reason) => tally.mark_undecided(event, reason),
             }
         }
     }
@@ -221,9 +208,9 @@ fn identify_by_payload<'a>(
     ids.min().copied()
 }
 
-fn redriven_events(history: &History) -> BTreeSet<&str> {
+pub(super) fn redriven_events(history: &History) -> BTreeSet<String> {
     let rows = history.events().filter_map(|event| match event {
-        Event::RedriveRow { event, .. } => Some(event.as_str()),
+        Event::RedriveRow { event, .. } => Some(event.clone()),
         _ => None,
     });
     rows.collect()

@@ -11,7 +11,7 @@ use super::finding::{Tally, source_label};
 use super::late_redeliveries::repeated_deliveries;
 use super::queries::{
     is_consumer, lock_waits, non_consumer_processes, publish_status_by_event, source_positions,
-    without_batch_index, writers_of,
+    unsent_events, without_batch_index, writers_of,
 };
 use super::{Bound, Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
@@ -47,9 +47,7 @@ impl Rule for DeliveriesSpec {
         let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
         let mut events_by_grade: BTreeMap<EvidenceSource, u64> = BTreeMap::new();
         for event in history.event_ids(self.of) {
-            let may_be_unsent =
-                publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
-            if may_be_unsent && self.count.excludes_zero() {
+            if maybe_unsent.contains(&event) && self.count.excludes_zero() {
                 continue;
             }
             let reported = reported_counts.get(&event).copied().unwrap_or(0);
@@ -178,10 +176,11 @@ struct VerifiedCount {
 
 /// Whether any group commits offsets, as opposed to acknowledging individual messages.
 fn commits_offsets(history: &History, scope: &Scope) -> bool {
-    scope.destinations.iter().any(|destination| {
-        let cursor = history.cursor(TopicRole::Source, destination, ReadKind::Final);
-        matches!(cursor, Some(Cursor::Committed(_)))
-    })
+    cursors(history, scope).any(|cursor| matches!(cursor, Some(Cursor::Committed(_))))
+}
+
+fn cursors<'a>(history: &'a History, scope: &Scope) -> impl Iterator<Item = Option<&'a Cursor>> {
+    scope.destinations.iter().map(|name| history.cursor(TopicRole::Source, name, ReadKind::Final))
 }
 
 /// Each process that wrote the event's effect, or took part in a lock wait for it, received it.
@@ -198,10 +197,7 @@ fn verified_by_database(history: &History, event: &str) -> VerifiedCount {
 fn verified_by_acks(history: &History, scope: &Scope, event: &str) -> VerifiedCount {
     let positions = history.cached(source_positions);
     let acknowledged = positions.get(event).into_iter().flatten().filter(|position| {
-        scope.destinations.iter().all(|destination| {
-            let cursor = history.cursor(TopicRole::Source, destination, ReadKind::Final);
-            cursor.is_some_and(|cursor| cursor.acknowledges(position))
-        })
+        cursors(history, scope).all(|cursor| cursor.is_some_and(|one| one.acknowledges(position)))
     });
     // With chunking, one publish becomes several messages.
     let publishes = history.records_for_event(event).filter(|record| {
@@ -223,10 +219,8 @@ fn verified_by_probes(history: &History, scope: &Scope, event: &str) -> Verified
     let deliveries = in_flight_deliveries(history, event);
     let killed = deliveries.iter().filter(|delivery| delivery.killed_before_ack).count() as u64;
     let is_acked = |position: &Position| {
-        scope.destinations.iter().any(|destination| {
-            let cursor = history.cursor(TopicRole::Source, destination, ReadKind::Final);
-            cursor.is_some_and(|cursor| cursor.acknowledges(&without_batch_index(position)))
-        })
+        let position = without_batch_index(position);
+        cursors(history, scope).flatten().any(|cursor| cursor.acknowledges(&position))
     };
     let mut positions = deliveries.iter().filter_map(|delivery| delivery.probe.position.as_ref());
     if killed > 0 && positions.any(is_acked) {

@@ -12,9 +12,9 @@ use super::deliveries::count_deliveries;
 use super::queries::{
     AuditedChanges, EventAndDestination, PublishStatus, audited_changes, committed_entries,
     final_reads_done, outbox_transitions, publish_status_by_event, rejections, retry_topic_backlog,
-    source_cursors, without_batch_index,
+    source_cursors, without_batch_index, workload_order,
 };
-use super::{Missing, Scope};
+use super::{Missing, Scope, applicable};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, LogEntry, ReadKind};
@@ -286,21 +286,18 @@ fn superseded_events(
     if superseded.is_empty() {
         return superseded;
     }
-    let mut key_and_index: BTreeMap<&str, (&str, usize)> = BTreeMap::new();
-    for (index, planned) in history.planned_events().enumerate() {
-        key_and_index.insert(planned.event.as_str(), (planned.key.as_str(), index));
-    }
+    let workload = workload_order(history);
     let mut newest_applied: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     for ((event, destination), changes) in effects {
         if changes.standing > 0
-            && let Some(&(key, index)) = key_and_index.get(event.as_str())
+            && let Some(&(index, key)) = workload.get(event.as_str())
         {
             let newest = newest_applied.entry((key, destination.as_str())).or_default();
             *newest = index.max(*newest);
         }
     }
     superseded.retain(|(event, destination)| {
-        let Some(&(key, index)) = key_and_index.get(event.as_str()) else { return false };
+        let Some(&(index, key)) = workload.get(event.as_str()) else { return false };
         newest_applied.get(&(key, destination.as_str())).is_some_and(|newest| index < *newest)
     });
     superseded
@@ -355,28 +352,18 @@ struct EventEvidence<'a> {
 
 impl EventEvidence<'_> {
     fn into_account(self) -> EventAccount {
-        let mut dispositions = BTreeSet::new();
-        if self.changes.is_some_and(|changes| changes.standing > 0) {
-            dispositions.insert(Disposition::Effect);
-        }
-        if self.rejected {
-            dispositions.insert(Disposition::Rejected);
-        }
-        if self.superseded {
-            dispositions.insert(Disposition::Superseded);
-        }
-        if self.quarantined {
-            dispositions.insert(Disposition::Quarantined);
-        }
-        if self.backlog {
-            dispositions.insert(Disposition::Backlog);
-        }
+        let has_effect = self.changes.is_some_and(|changes| changes.standing > 0);
         // A dead letter does not name its group. If this group has the effect, assume another's.
-        let is_from_other_group =
-            self.group_count > 1 && dispositions.contains(&Disposition::Effect);
-        if self.dead_letter == DeadLetterState::Retained && !is_from_other_group {
-            dispositions.insert(Disposition::DeadLettered);
-        }
+        let is_from_other_group = self.group_count > 1 && has_effect;
+        let is_dead_letter = self.dead_letter == DeadLetterState::Retained && !is_from_other_group;
+        let mut dispositions = BTreeSet::from_iter(applicable([
+            (has_effect, Disposition::Effect),
+            (self.rejected, Disposition::Rejected),
+            (self.superseded, Disposition::Superseded),
+            (self.quarantined, Disposition::Quarantined),
+            (self.backlog, Disposition::Backlog),
+            (is_dead_letter, Disposition::DeadLettered),
+        ]));
         if self.compacted && dispositions.is_empty() {
             dispositions.insert(Disposition::DeclaredDiscard);
         }

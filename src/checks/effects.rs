@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::finding::{Tally, format_count, format_distribution};
 use super::queries::{
     audited_changes, audited_changes_after, final_reads_done, publish_status_by_event,
+    unsent_events,
 };
 use super::{Bound, Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
@@ -49,13 +50,12 @@ impl Rule for EffectsSpec {
                 }
             },
         };
+        let maybe_unsent = unsent_events(history, scope);
         let publishes = history.cached(publish_status_by_event);
         let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
         let mut unsent = 0;
         for event in history.event_ids(self.of) {
-            let may_be_unsent =
-                publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
-            if may_be_unsent && self.count.excludes_zero() {
+            if maybe_unsent.contains(&event) && self.count.excludes_zero() {
                 unsent += 1;
                 continue;
             }

@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::source_positions;
-use super::{Examination, ExtraEvidence, Named, PinSubject, Rule, Scope};
+use super::{Examination, ExtraEvidence, Named, PinSubject, Rule, Scope, compaction};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
-use crate::names::{EventSet, EvidenceSource, LogCoordinates};
+use crate::names::{EventSet, EvidenceSource};
 
 pub(crate) const MIN_BATCH_SIZE: u32 = 2;
 
@@ -188,10 +188,7 @@ fn rebalance_usage(history: &History) -> Usage<'_> {
 fn partition_by_event(history: &History) -> BTreeMap<String, i32> {
     let mut partition_by_event = BTreeMap::new();
     for (event, positions) in source_positions(history) {
-        let mut partitions = positions.iter().filter_map(|position| match position.place {
-            LogCoordinates::Offset { partition, .. } => Some(partition),
-            LogCoordinates::Entry { .. } => None,
-        });
+        let mut partitions = positions.iter().filter_map(compaction::partition);
         if let Some(first) = partitions.next()
             && partitions.all(|partition| partition == first)
         {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Record};
 use crate::names::ServerKind;
 
@@ -38,4 +39,13 @@ pub(crate) fn fault_windows(records: &[Record]) -> Vec<FaultWindow> {
         };
     }
     windows
+}
+
+/// The stages of one fault, each with the sequence number of its record.
+pub(crate) fn stages_of<'a>(history: &'a History, fault: &str) -> Vec<(u64, &'a FaultStage)> {
+    let stages = history.global_records().filter_map(|record| match &record.event {
+        Event::Fault(step) if step.fault == fault => Some((record.seq, &step.stage)),
+        _ => None,
+    });
+    stages.collect()
 }

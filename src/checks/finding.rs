@@ -18,8 +18,6 @@ pub(super) struct Tally {
     item_count: u64,
     failed_events: BTreeSet<String>,
     undecided_events: BTreeSet<String>,
-    has_general_failure: bool,
-    has_general_unknown: bool,
     /// Each reason, with the result that it supports.
     reasons: Vec<(FindingResult, String)>,
 }
@@ -34,8 +32,6 @@ impl Tally {
             item_count: 0,
             failed_events: BTreeSet::new(),
             undecided_events: BTreeSet::new(),
-            has_general_failure: false,
-            has_general_unknown: false,
             reasons: Vec::new(),
         }
     }
@@ -75,43 +71,34 @@ impl Tally {
 
     /// Records a failure that concerns no particular event.
     pub(super) fn fail_check(&mut self, reason: impl Display) {
-        self.has_general_failure = true;
         self.reasons.push((FindingResult::Violated, reason.to_string()));
     }
 
     /// Records missing evidence that concerns no particular event.
     pub(super) fn mark_check_undecided(&mut self, reason: impl Display) {
-        self.has_general_unknown = true;
         self.reasons.push((FindingResult::Indeterminate, reason.to_string()));
     }
 
     /// Ends the check early with an indeterminate finding.
     pub(super) fn finish_undecided(self, reason: impl Display) -> Examination {
-        let finding = Finding {
-            check: self.check.to_owned(),
-            result: FindingResult::Indeterminate,
-            examined: self.item_count,
-            expected: self.expected,
-            observed: format!("insufficient evidence: {reason}"),
-            events: self.undecided_events,
-            grade: self.grade,
-        };
-        Examination::new(finding, Extent::EndedEarly)
+        let observed = format!("insufficient evidence: {reason}");
+        self.conclude(FindingResult::Indeterminate, observed, Extent::EndedEarly)
     }
 
     /// Builds the finding. A failure takes precedence over undecided items, and a check that
     /// examined nothing does not pass.
     pub(super) fn finish(mut self, summary: impl Display) -> Examination {
-        let has_failed = !self.failed_events.is_empty() || self.has_general_failure;
-        let is_undecided = !self.undecided_events.is_empty() || self.has_general_unknown;
+        let has_reason = |wanted| self.reasons.iter().any(|(result, _)| *result == wanted);
+        let has_failed = !self.failed_events.is_empty() || has_reason(FindingResult::Violated);
+        let is_undecided = has_reason(FindingResult::Indeterminate);
         let extent =
             if self.is_empty() && !has_failed { Extent::NoItems } else { Extent::AllItems };
-        let (result, events) = if has_failed {
-            (FindingResult::Violated, self.failed_events)
+        let result = if has_failed {
+            FindingResult::Violated
         } else if is_undecided || self.item_count == 0 {
-            (FindingResult::Indeterminate, self.undecided_events)
+            FindingResult::Indeterminate
         } else {
-            (FindingResult::Holds, BTreeSet::new())
+            FindingResult::Holds
         };
         let mut observed = summary.to_string();
         if self.item_count == 0 {
@@ -128,15 +115,15 @@ impl Tally {
         if self.reasons.len() > MAX_LISTED {
             observed.push_str(&format!("; and {} more", self.reasons.len() - MAX_LISTED));
         }
-        let finding = Finding {
-            check: self.check.to_owned(),
-            result,
-            examined: self.item_count,
-            expected: self.expected,
-            observed,
-            events,
-            grade: self.grade,
-        };
+        self.conclude(result, observed, extent)
+    }
+
+    fn conclude(self, result: FindingResult, observed: String, extent: Extent) -> Examination {
+        let Self { expected, grade, item_count: examined, .. } = self;
+        let has_failed = result == FindingResult::Violated;
+        let events = if has_failed { self.failed_events } else { self.undecided_events };
+        let check = self.check.to_owned();
+        let finding = Finding { check, result, examined, expected, observed, events, grade };
         Examination::new(finding, extent)
     }
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::finding::{Tally, format_count, format_distribution};
 use super::queries::{
     entries_including_aborted, keeps_acknowledged, publish_status_by_event, source_cursors,
-    without_batch_index,
+    unsent_events, without_batch_index,
 };
 use super::{Bound, Examination, Named, Rule, Scope};
 use crate::evidence::History;
@@ -46,13 +46,12 @@ impl Rule for MessagesSpec {
             return tally.finish_undecided(format!("the {topic} was not fully read"));
         }
         let copies = TopicCopies::new(history, scope, self.topic);
-        let publishes = publish_status_by_event(history);
+        let maybe_unsent = unsent_events(history, scope);
+        let publishes = history.cached(publish_status_by_event);
         let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
         let mut unsent = 0;
         for event in history.event_ids(self.of) {
-            let may_be_unsent =
-                publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
-            if may_be_unsent && self.count.excludes_zero() {
+            if maybe_unsent.contains(&event) && self.count.excludes_zero() {
                 unsent += 1;
                 continue;
             }

@@ -77,7 +77,7 @@ pub mod within_limit;
 
 pub use bound::Bound;
 pub(crate) use finding::{format_count, format_fault, format_ids, merge_slices, source_label};
-pub(crate) use rule::{Examination, Extent, Missing, Named, Rule};
+pub(crate) use rule::{Examination, Extent, Missing, Named, Rule, applicable};
 
 /// The result of applying one check to a history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,6 +4,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::fault_windows::stages_of;
 use super::finding::{Tally, format_count};
 use super::queries::{is_consumer, source_positions};
 use super::{Examination, Named, Rule, Scope};
@@ -71,19 +72,12 @@ impl NotAdvancedSpec {
     /// The sequence numbers at which the `withhold` fault was confirmed and healed. If it was never
     /// healed, the window has no end.
     fn window(&self, history: &History) -> Option<(u64, u64)> {
-        let mut from_seq = None;
-        for record in history.records() {
-            let Event::Fault(step) = &record.event else { continue };
-            if step.fault != self.during {
-                continue;
-            }
-            match (&step.stage, from_seq) {
-                (FaultStage::Withheld { absent: true, .. }, None) => from_seq = Some(record.seq),
-                (FaultStage::Healed { .. }, Some(from_seq)) => return Some((from_seq, record.seq)),
-                _ => {}
-            }
-        }
-        Some((from_seq?, u64::MAX))
+        use FaultStage::{Healed, Withheld};
+        let mut stages = stages_of(history, &self.during).into_iter();
+        let (from_seq, _) =
+            stages.find(|(_, stage)| matches!(stage, Withheld { absent: true, .. }))?;
+        let end = stages.find(|(_, stage)| matches!(stage, Healed { .. }));
+        Some((from_seq, end.map_or(u64::MAX, |(seq, _)| seq)))
     }
 }
 

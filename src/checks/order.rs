@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
-use super::queries::{final_reads_done, reported_deliveries, source_positions};
+use super::queries::{final_reads_done, reported_deliveries, source_positions, workload_order};
 use super::{Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{AuditRow, ReadKind};
@@ -53,11 +53,7 @@ impl Rule for OrderSpec {
             }
             OrderBy::Delivery => first_deliveries(history),
         };
-        let workload: FxHashMap<&str, (usize, &str)> = history
-            .planned_events()
-            .enumerate()
-            .map(|(index, planned)| (planned.event.as_str(), (index, planned.key.as_str())))
-            .collect();
+        let workload = workload_order(history);
         let log = (self.by == OrderBy::FirstEffect).then(|| history.cached(source_positions));
         let mut newest_by_stream = FxHashMap::default();
         let mut compared_keys = FxHashSet::default();

@@ -72,7 +72,7 @@ pub(crate) fn client_successes(history: &History) -> Vec<ClientSuccess> {
 }
 
 /// The id of the event, if this record is a producer acknowledgment.
-fn confirmed_event(event: &Event) -> Option<&str> {
+pub(super) fn confirmed_event(event: &Event) -> Option<&str> {
     let Event::ClaimResult(result) = event else { return None };
     let is_confirmed = result.operation == Operation::Publish && result.outcome == CallOutcome::Ok;
     is_confirmed.then_some(result.event.as_str())

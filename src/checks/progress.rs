@@ -4,12 +4,14 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::fault_windows::stages_of;
 use super::finding::{Tally, format_count};
+use super::outages::confirmed_event;
 use super::queries::{is_consumer, writers_of};
 use super::{Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
-use crate::names::{CallOutcome, EventSet, EvidenceSource, Failpoint, ID_PATTERN, Operation};
+use crate::names::{EventSet, EvidenceSource, Failpoint, ID_PATTERN};
 
 /// Requires these events to have their effect while a fault is still active.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -87,12 +89,8 @@ impl FaultWindow {
         if !self.is_hold {
             return false;
         }
-        let confirmation = history.records_for_event(event).find(|record| match &record.event {
-            Event::ClaimResult(result) => {
-                result.operation == Operation::Publish && result.outcome == CallOutcome::Ok
-            }
-            _ => false,
-        });
+        let mut records = history.records_for_event(event);
+        let confirmation = records.find(|record| confirmed_event(&record.event).is_some());
         confirmation.is_some_and(|record| record.seq > self.to_seq)
     }
 }
@@ -106,32 +104,15 @@ impl ProgressSpec {
 
     fn window(&self, history: &History) -> Option<FaultWindow> {
         use FaultStage::{Cut, Gathered, Healed, Held, ServerBack, Slowed, Triggered, Withheld};
-        let mut from_seq = None;
-        for record in history.records() {
-            let Event::Fault(step) = &record.event else { continue };
-            if step.fault != self.during {
-                continue;
-            }
-            match (&step.stage, from_seq) {
-                (Triggered { .. } | Withheld { absent: true, .. }, None) => {
-                    from_seq = Some(record.seq);
-                }
-                (
-                    Cut { .. }
-                    | Slowed { .. }
-                    | Held { .. }
-                    | Gathered { .. }
-                    | ServerBack { .. }
-                    | Healed { .. },
-                    Some(from_seq),
-                ) => {
-                    let is_hold = matches!(step.stage, Held { .. });
-                    return Some(FaultWindow { from_seq, to_seq: record.seq, is_hold });
-                }
-                _ => {}
-            }
-        }
-        None
+        let mut stages = stages_of(history, &self.during).into_iter();
+        let (from_seq, _) = stages
+            .find(|(_, stage)| matches!(stage, Triggered { .. } | Withheld { absent: true, .. }))?;
+        let (to_seq, end) = stages.find(|(_, stage)| {
+            let is_released = matches!(stage, Held { .. } | Gathered { .. });
+            is_released
+                || matches!(stage, Cut { .. } | Slowed { .. } | ServerBack { .. } | Healed { .. })
+        })?;
+        Some(FaultWindow { from_seq, to_seq, is_hold: matches!(end, Held { .. }) })
     }
 
     /// The sequence number and process of the first report of the event's effect by a consumer.

@@ -4,7 +4,7 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde::Deserialize;
 
 use super::{Missing, Scope};
@@ -198,20 +198,14 @@ pub fn publish_status_by_event(history: &History) -> BTreeMap<String, PublishSta
         .collect()
 }
 
-impl PublishStatus {
-    /// Whether the event may never have reached the broker, through no fault of the subject.
-    pub(super) fn may_be_unsent(self, scope: &Scope) -> bool {
-        self == Self::Unknown || self == Self::Refused && ChaosSpec::find(&scope.faults).is_some()
-    }
-}
-
-/// Whether the faults of a chaos schedule may have kept this event from being published.
-pub(super) fn is_unsent_in_chaos(history: &History, scope: &Scope, event: &str) -> bool {
-    ChaosSpec::find(&scope.faults).is_some()
-        && history
-            .cached(publish_status_by_event)
-            .get(event)
-            .is_some_and(|status| status.may_be_unsent(scope))
+/// The events that may never have reached the broker, through no fault of the subject.
+pub(super) fn unsent_events(history: &History, scope: &Scope) -> BTreeSet<String> {
+    let is_chaos = ChaosSpec::find(&scope.faults).is_some();
+    let statuses = history.cached(publish_status_by_event);
+    let unsent = statuses.iter().filter(|(_, status)| {
+        **status == PublishStatus::Unknown || **status == PublishStatus::Refused && is_chaos
+    });
+    unsent.map(|(event, _)| event.clone()).collect()
 }
 
 /// The events that are known to have been published, by key and in workload order.
@@ -477,4 +471,10 @@ pub fn non_consumer_processes(history: &History) -> BTreeSet<&Process> {
         _ => None,
     });
     processes.collect()
+}
+
+/// By event, its index in the workload and its key.
+pub(crate) fn workload_order(history: &History) -> FxHashMap<&str, (usize, &str)> {
+    let planned = history.planned_events().enumerate();
+    planned.map(|(index, one)| (one.event.as_str(), (index, one.key.as_str()))).collect()
 }

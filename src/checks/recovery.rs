@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::fault_windows::{FaultWindow, fault_windows};
 use super::finding::{Tally, format_count};
 use super::offsets::lost_ack;
+use super::runner_stalls::recorded_stalls;
 use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
@@ -85,11 +86,7 @@ impl Rule for RecoverySpec {
 pub(crate) fn measure_recoveries(records: &[Record]) -> Vec<Recovery> {
     let faults = fault_windows(records);
     let timeline = records_while_consuming(records);
-    let pauses = records.iter().filter_map(|record| match record.event {
-        Event::Gap { gap_us, ended_us } => Some((ended_us, gap_us)),
-        _ => None,
-    });
-    let pauses: RunnerPauses = pauses.collect();
+    let pauses: RunnerPauses = recorded_stalls(records).collect();
     let starvation = Starvation::of_all_processes(records);
     let mut measured = Vec::new();
     let mut last_to_end: Option<&FaultWindow> = None;

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_ids};
-use super::queries::{publish_status_by_event, reported_deliveries};
+use super::queries::{reported_deliveries, unsent_events};
 use super::{Bound, Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource};
@@ -32,11 +32,11 @@ impl Rule for RedeliveryCountsSpec {
             return tally.finish_undecided(Missing::GroupOfReports);
         }
         let deliveries_by_event = reported_deliveries(history);
-        let statuses = publish_status_by_event(history);
+        let maybe_unsent = unsent_events(history, scope);
         let mut totals = Totals::default();
         for event in history.event_ids(self.of) {
             let Some(deliveries) = deliveries_by_event.get(event.as_str()) else {
-                if !statuses.get(&event).is_some_and(|status| status.may_be_unsent(scope)) {
+                if !maybe_unsent.contains(&event) {
                     tally.mark_undecided(&event, "never delivered to a handler");
                 }
                 continue;

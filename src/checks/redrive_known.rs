@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::dead_letters::redriven_events;
 use super::finding::{Tally, format_count};
 use super::queries::{audited_changes_of, role_of, source_entries, without_batch_index};
 use super::{Examination, Named, Rule, Scope};
@@ -48,13 +49,7 @@ impl Rule for RedriveKnownSpec {
         }
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         let events = history.event_ids(self.of);
-        let recorded: BTreeSet<String> = history
-            .events()
-            .filter_map(|event| match event {
-                Event::RedriveRow { event, .. } => Some(event.clone()),
-                _ => None,
-            })
-            .collect();
+        let recorded = redriven_events(history);
         for event in &events {
             tally.count_item();
             if !recorded.contains(event) {

@@ -68,3 +68,8 @@ pub(crate) enum Missing {
     #[error("the committed offset or cursor of `{0}` was not read")]
     Cursor(String),
 }
+
+/// The values whose condition is true.
+pub(crate) fn applicable<T, const N: usize>(candidates: [(bool, T); N]) -> Vec<T> {
+    candidates.into_iter().filter_map(|(applies, value)| applies.then_some(value)).collect()
+}

@@ -2,7 +2,7 @@
 //! measure.
 
 use crate::evidence::History;
-use crate::evidence::event::{Event, MIN_GAP_US};
+use crate::evidence::event::{Event, MIN_GAP_US, Record};
 
 /// The periods in which the runner was not scheduled on time.
 pub(super) struct RunnerStalls {
@@ -15,14 +15,7 @@ pub(super) struct RunnerStalls {
 impl RunnerStalls {
     /// `None` if the runner's health was not recorded, so that stalls cannot be ruled out.
     pub(super) fn from_history(history: &History) -> Option<Self> {
-        let recorded: Vec<_> = history
-            .records()
-            .iter()
-            .filter_map(|record| match record.event {
-                Event::Gap { gap_us, ended_us } => Some((ended_us, gap_us)),
-                _ => None,
-            })
-            .collect();
+        let recorded = Vec::from_iter(recorded_stalls(history.records()));
         let largest_us = history.events().find_map(|event| match event {
             Event::Health { largest_gap_us, .. } => Some(*largest_gap_us),
             _ => None,
@@ -39,4 +32,12 @@ impl RunnerStalls {
         });
         overlapping.map(|(_, length_us)| *length_us).fold(self.unrecorded_us, u64::max)
     }
+}
+
+/// Each stall's end time and duration, in microseconds.
+pub(super) fn recorded_stalls(records: &[Record]) -> impl Iterator<Item = (u64, u64)> {
+    records.iter().filter_map(|record| match record.event {
+        Event::Gap { gap_us, ended_us } => Some((ended_us, gap_us)),
+        _ => None,
+    })
 }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::fault_windows::stages_of;
 use super::finding::{Tally, format_count};
 use super::queries::without_batch_index;
 use super::{Examination, Named, Rule, Scope};
@@ -78,12 +79,7 @@ impl SurvivesSpec {
     /// The sequence numbers of the records that start and end the fault.
     fn window(&self, history: &History) -> Option<(u64, u64)> {
         use FaultStage::{Administered, Healed, Triggered};
-        let stages = || {
-            history.records().iter().filter_map(|record| match &record.event {
-                Event::Fault(step) if step.fault == self.during => Some((record.seq, &step.stage)),
-                _ => None,
-            })
-        };
+        let stages = || stages_of(history, &self.during).into_iter();
         let (from_seq, _) = stages().find(|(_, stage)| matches!(stage, Triggered { .. }))?;
         let (to_seq, _) =
             stages().rfind(|(_, stage)| matches!(stage, Healed { .. } | Administered { .. }))?;

@@ -23,7 +23,7 @@ use crate::checks::queries::{PublishStatus, publish_status_by_event};
 use crate::checks::state::risks::Risk;
 use crate::checks::state::serial_defects::idle_exit;
 use crate::checks::state::{has_copied_output, has_times};
-use crate::checks::{CheckSpec, FindingResult, promises};
+use crate::checks::{CheckSpec, FindingResult, applicable, promises};
 use crate::completion::limits::{NACK_DELAY, UNKNOWN_TIMER};
 use crate::evidence::History;
 use crate::evidence::event::decision::Decision;
@@ -129,15 +129,14 @@ fn state_rules_of_revision_6(unit: &Unit, source: HistorySource<'_>) -> Vec<&'st
     let has_denied_exit =
         unit.is_serial() && spec.deny.contains(&Risk::IdleExit) && idle_exit(&history).is_some();
     let has_copies = unit.is_reference() && has_copied_output(&history);
-    let rules = [
+    applicable([
         (may_ask, "a difference that only the user can judge is a question"),
         (has_excused_stall, "a recorded stall at a bad message is not measured again"),
         (is_unfinished, "a missing ACK fails a serial run"),
         (is_unfinished && has_poison, "the first serial run decides on a poison message's loop"),
         (has_denied_exit, "a denied idle exit fails a serial run"),
         (has_copies, "identical messages for every event are copies"),
-    ];
-    rules.into_iter().filter_map(|(applies, rule)| applies.then_some(rule)).collect()
+    ])
 }
 
 fn corrected_in_revision_5(unit: &Unit, source: HistorySource<'_>) -> Vec<&'static str> {
@@ -186,11 +185,10 @@ fn corrected_in_revision_4(unit: &Unit, source: HistorySource<'_>) -> Vec<&'stat
         unit.workers.values().any(|spec| spec.role == role && spec.program.is_some() == is_program)
     };
     let may_lack_id_headers = has_worker(Role::Producer, true) && has_worker(Role::Consumer, false);
-    let rules = [
+    applicable([
         (has_unfired_fault(unit, &history), "a fault that did not fire is not blamed"),
         (may_lack_id_headers, "a program's messages need no id header"),
-    ];
-    rules.into_iter().filter_map(|(applies, rule)| applies.then_some(rule)).collect()
+    ])
 }
 
 fn corrected_in_revision_3(
@@ -211,15 +209,14 @@ fn corrected_in_revision_3(
         CheckSpec::Progress(spec) => spec.has_late_publish(history),
         _ => false,
     });
-    let rules = [
+    applicable([
         (has_late_publish, "a late publish does not fail `progress`"),
         (is_release_candidate, "a release candidate may report its final version"),
         (has_times(history), "times are compared with a tolerance"),
         (is_service && has_updates, "a program's update or delete is an effect"),
         (has_timeout || have_all_publishes_failed, "a client that hangs fails"),
         (has_timeout && !cell.known.is_empty(), "a known deviation can explain a timeout"),
-    ];
-    rules.into_iter().filter_map(|(applies, rule)| applies.then_some(rule)).collect()
+    ])
 }
 
 fn corrected_in_revision_2(
@@ -266,7 +263,7 @@ fn unit_rules_of_revision_2(unit: &Unit, history: &History) -> Vec<&'static str>
     let planned = history.planned_count();
     let has_unplanned_effect = unit.programs().next().is_some()
         && history.audit_rows(ReadKind::Final).any(|row| is_outside_workload(&row.event, planned));
-    let rules = [
+    applicable([
         (has_unplanned_effect, "a program's effect for an event outside the workload is a failure"),
         (unfinished_work(unit, history).is_some(), "a missed deadline alone is not a failure"),
         (unit.checks.iter().any(is_late), "an overloaded machine does not fail `within_limit`"),
@@ -275,6 +272,5 @@ fn unit_rules_of_revision_2(unit: &Unit, history: &History) -> Vec<&'static str>
         (!aborted_reads(history).is_empty(), "reading an aborted record is a failure"),
         (unit.faults.iter().any(is_unconfirmed), "the kill of a program must be confirmed"),
         (unit.checks.iter().any(is_self_reported), "delivery bounds need the same evidence"),
-    ];
-    rules.into_iter().filter_map(|(applies, rule)| applies.then_some(rule)).collect()
+    ])
 }

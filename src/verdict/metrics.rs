@@ -12,7 +12,7 @@ use crate::checks::numbers::{LongestDurations, Metrics};
 use crate::checks::outages::{ClientSuccess, OutageMetrics, client_successes};
 use crate::checks::queries::{
     PublishStatus, audited_changes, committed_entries, final_reads_done, publish_status_by_event,
-    service_processes,
+    service_processes, workload_order,
 };
 use crate::checks::state::failed_requests::sent_requests;
 use crate::checks::{AlwaysOn, Finding, FindingResult, Scope, format_ids};
@@ -142,11 +142,7 @@ impl EventCounters {
 
 /// Events whose first effect came after that of a later event of the same key and destination.
 fn reordered_events(history: &History) -> BTreeSet<String> {
-    let keys_and_indexes: FxHashMap<_, _> = history
-        .planned_events()
-        .enumerate()
-        .map(|(index, planned)| (planned.event.as_str(), (planned.key.as_str(), index)))
-        .collect();
+    let workload = workload_order(history);
     let services = service_processes(history);
     let mut effects: Vec<_> = history.audit_rows(ReadKind::Final).collect();
     effects.retain(|row| row.operation == "INSERT" || services.contains(&row.application));
@@ -155,9 +151,7 @@ fn reordered_events(history: &History) -> BTreeSet<String> {
     let mut seen = FxHashSet::default();
     let mut reordered = BTreeSet::new();
     for row in effects {
-        let Some((key, index)) = keys_and_indexes.get(row.event.as_str()).copied() else {
-            continue;
-        };
+        let Some(&(index, key)) = workload.get(row.event.as_str()) else { continue };
         if !seen.insert((row.event.as_str(), row.destination.as_str())) {
             continue;
         }

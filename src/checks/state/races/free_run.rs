@@ -345,10 +345,9 @@ impl<'a> Hearing<'a> {
     }
 
     fn against_references(&self, table: &Table) -> Result<Vec<Difference>, Incomparable> {
-        let [first, second] = self.references;
         let table = version_in(self.history, table);
         let versions = self.spec.readable_versions(&table, self.references);
-        self.spec.comparison(&versions, [self.history, first, second]).differences
+        self.spec.comparison(&versions, self.comparer.histories()).differences
     }
 
     fn differs(&self, table: &Table) -> bool {
