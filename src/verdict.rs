@@ -61,7 +61,7 @@ pub use run_report::{cell_has_failed, judge};
 pub(crate) use run_report::{
     cell_has_failed_from, failed_cells, fails_without_faults, judge_cell, judge_trials,
 };
-pub(crate) use run_report::{count_outcomes, judge_with_notes};
+pub(crate) use run_report::{judge_with_notes, summarize};
 
 /// Version of the report document.
 pub const REPORT_VERSION: u32 = 2;

@@ -172,9 +172,13 @@ pub enum PinSubject {
 impl PinSubject {
     /// Whether `name`, as given to `--pin`, refers to this server or library.
     pub fn has_name(&self, name: &str) -> bool {
+        self.component_name() == name
+    }
+
+    pub(crate) fn component_name(&self) -> String {
         match self {
-            Self::Server(server) => server.to_string() == name,
-            _ => self.library().is_some_and(|library| library == name),
+            Self::Server(server) => server.to_string(),
+            _ => self.library().cloned().unwrap_or_default(),
         }
     }
 

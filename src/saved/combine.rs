@@ -118,13 +118,10 @@ pub(crate) fn summary(parts: &[RunPart], cells: &[CellReport]) -> Summary {
     let mut total = Summary::default();
     for (index, part) in parts.iter().enumerate() {
         let is_from_part = |id: &str| sources.get(id).is_some_and(|(source, _)| *source == index);
-        let mut plan = part.evidence.plan.clone();
-        plan.cells.retain(|cell| is_from_part(&cell.id));
-        let results = plan.cells.iter().filter_map(|cell| cells_by_id.get(&cell.id).copied());
-        add_summary(
-            &mut total,
-            &verdict::count_outcomes(&plan, &results.cloned().collect::<Vec<_>>()),
-        );
+        let mut planned = part.evidence.plan.cells.clone();
+        planned.retain(|cell| is_from_part(&cell.id));
+        let results = planned.iter().filter_map(|cell| cells_by_id.get(&cell.id).copied());
+        add_summary(&mut total, &verdict::summarize(&planned, &Vec::from_iter(results.cloned())));
     }
     total
 }

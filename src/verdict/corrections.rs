@@ -76,13 +76,7 @@ pub(crate) fn applicable_rules(
 /// Includes all fault-free runs, and the other trials of the scenario under `--against`.
 fn deciding_unit_ids(plan: &Plan, cell: &Cell) -> BTreeSet<String> {
     let is_trial = |other: &&Cell| other.trial() != Trial::New && other.name() == cell.name();
-    let mut ids = BTreeSet::new();
-    for trial in plan.cells.iter().filter(is_trial).chain([cell]) {
-        ids.extend(trial.subject_ids().cloned());
-        ids.extend(trial.controls.iter().map(|control| control.unit.clone()));
-        ids.extend(trial.baseline_ids());
-    }
-    ids
+    plan.cells.iter().filter(is_trial).chain([cell]).flat_map(super::cell::unit_ids).collect()
 }
 
 fn corrected_in_revision_6(unit: &Unit, source: HistorySource<'_>) -> Vec<&'static str> {

@@ -207,7 +207,7 @@ pub(super) fn reported_counts(
     counts
 }
 
-fn sourced(value: u64, source: EvidenceSource) -> Option<SourcedCount> {
+pub(super) fn sourced(value: u64, source: EvidenceSource) -> Option<SourcedCount> {
     Some(SourcedCount { value, grade: source })
 }
 

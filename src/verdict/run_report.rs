@@ -140,7 +140,9 @@ pub(crate) fn judge_cell(
     run: &RunRecord,
     source: HistorySource<'_>,
 ) -> super::CellReport {
-    cell_report(cell, &judge_units_of(plan, cell, run, source), run)
+    let unit_ids = BTreeSet::from_iter(super::cell::unit_ids(cell));
+    let units = judge_units(plan, run, source, |unit| unit_ids.contains(&unit.id));
+    cell_report(cell, &units, run)
 }
 
 /// The report of each cell, before the trials of a scenario are combined.
@@ -157,24 +159,7 @@ pub(crate) fn judge_trials(
     plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect()
 }
 
-#[cfg(feature = "servers")]
-fn judge_units_of<'a>(
-    plan: &'a Plan,
-    cell: &Cell,
-    run: &RunRecord,
-    source: HistorySource<'_>,
-) -> JudgedUnits<'a> {
-    let control_ids = cell.controls.iter().map(|control| &control.unit);
-    let unit_ids: Vec<String> =
-        cell.subject_ids().chain(control_ids).cloned().chain(cell.baseline_ids()).collect();
-    judge_units(plan, run, source, |unit| unit_ids.contains(&unit.id))
-}
-
-pub(crate) fn count_outcomes(plan: &Plan, cells: &[CellReport]) -> Summary {
-    summarize(&plan.cells, cells)
-}
-
-fn summarize(planned: &[Cell], cells: &[CellReport]) -> Summary {
+pub(crate) fn summarize(planned: &[Cell], cells: &[CellReport]) -> Summary {
     let count = |outcome| cells.iter().filter(|cell| cell.outcome == outcome).count() as u64;
     // Cells share controls, so each is counted once, by the unit that ran it.
     let mut caught_by_unit: BTreeMap<&str, bool> = BTreeMap::new();

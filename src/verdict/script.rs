@@ -9,10 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::receipts::fault_reports;
 use super::cell::server_version;
+use super::metrics::sourced;
 use super::timeline::script::script_timeline;
 use super::unit::{JudgedUnit, UnitDetails};
 use super::validity::{EvidenceProblem, find_script_problems};
-use super::{Counts, EventAnomalies, SourcedCount};
+use super::{Counts, EventAnomalies};
 use crate::checks::promises::{self, Setup, ShareGroup};
 use crate::checks::{Finding, FindingResult};
 use crate::evidence::History;
@@ -204,22 +205,21 @@ impl<'a> Observations<'a> {
                 unknown += 1;
             }
         }
-        let claimed = |value: u64| SourcedCount { value, grade: EvidenceSource::Claimed };
-        let from_broker = |value: u64| SourcedCount { value, grade: EvidenceSource::Broker };
+        let claimed = |value| sourced(value, EvidenceSource::Claimed);
+        let from_broker = |value| sourced(value, EvidenceSource::Broker);
         let decided_delivery = findings.iter().find(|finding| {
             finding.check == "delivered" && finding.result != FindingResult::Indeterminate
         });
         let lost = marks.lost.len() as u64;
         let dead_letters = self.dead_letters.as_ref().map(|events| events.len() as u64);
         Counts {
-            published: Some(claimed(published)),
-            confirmed: Some(claimed(self.confirmed.len() as u64)),
-            unknown: Some(claimed(unknown)),
-            deliveries: Some(claimed(self.deliveries.values().sum())),
-            dead_letters_ever: dead_letters.map(from_broker),
-            backlog: self.backlog.map(from_broker),
-            lost: decided_delivery
-                .map(|finding| SourcedCount { value: lost, grade: finding.grade }),
+            published: claimed(published),
+            confirmed: claimed(self.confirmed.len() as u64),
+            unknown: claimed(unknown),
+            deliveries: claimed(self.deliveries.values().sum()),
+            dead_letters_ever: dead_letters.and_then(from_broker),
+            backlog: self.backlog.and_then(from_broker),
+            lost: decided_delivery.and_then(|finding| sourced(lost, finding.grade)),
             ..Counts::default()
         }
     }

@@ -283,14 +283,8 @@ fn omit_middle(mut entries: Vec<TimelineEntry>) -> Vec<TimelineEntry> {
     }
     let start = MAX_ENTRIES / 2;
     let omitted = entries.len() - MAX_ENTRIES + 1;
-    let placeholder = TimelineEntry {
-        at_us: entries[start].at_us,
-        kind: TimelineEntryKind::Phase,
-        lane: None,
-        to: None,
-        events: Vec::new(),
-        words: format!("{omitted} similar steps omitted"),
-    };
+    let words = format!("{omitted} similar steps omitted");
+    let placeholder = entry(entries[start].at_us, TimelineEntryKind::Phase, None, words);
     entries.splice(start..start + omitted, [placeholder]);
     entries
 }
@@ -325,6 +319,10 @@ fn describe_dispositions(account: &EventAccount) -> String {
         .iter()
         .map(|disposition| serialized_name(disposition).replace('_', " "));
     names.collect::<Vec<_>>().join(" and ")
+}
+
+fn entry(at_us: u64, kind: TimelineEntryKind, lane: Option<usize>, words: String) -> TimelineEntry {
+    TimelineEntry { at_us, kind, lane, to: None, events: Vec::new(), words }
 }
 
 #[cfg(test)]

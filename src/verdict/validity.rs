@@ -172,15 +172,6 @@ fn satisfies(version: &str, pin: &str) -> bool {
     version == pin || (is_major && version.split('.').next() == Some(pin))
 }
 
-fn component_name(subject: &PinSubject) -> String {
-    match subject {
-        PinSubject::Server(kind) => kind.to_string(),
-        PinSubject::Client(library)
-        | PinSubject::Producer(library)
-        | PinSubject::Worker { library, .. } => library.clone(),
-    }
-}
-
 fn wrong_versions(pins: &[Pin], history: &History) -> Vec<EvidenceProblem> {
     let mut problems = Vec::new();
     let has_project_image =
@@ -189,7 +180,7 @@ fn wrong_versions(pins: &[Pin], history: &History) -> Vec<EvidenceProblem> {
         if has_project_image && pin.subject == PinSubject::Server(ServerKind::Postgres) {
             continue;
         }
-        let name = component_name(&pin.subject);
+        let name = pin.subject.component_name();
         for (process, version) in reported_versions(pin, pins, history) {
             let is_match = match pin.subject {
                 PinSubject::Server(_) => server_pin::matches(version, &pin.version),
@@ -214,7 +205,7 @@ fn unverified_versions(pins: &[Pin], history: &History) -> Vec<EvidenceProblem> 
         problems.push(EvidenceProblem::new(Cause::WrongVersion, reason));
     };
     for pin in pins {
-        let name = component_name(&pin.subject);
+        let name = pin.subject.component_name();
         let reporters: BTreeSet<Option<&Process>> =
             reported_versions(pin, pins, history).map(|(process, _)| process).collect();
         if reporters.is_empty() {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{
-    MAX_ENTRIES, Timeline, TimelineEntry, TimelineEntryKind, keep_near_events, omit_middle,
+    MAX_ENTRIES, Timeline, TimelineEntry, TimelineEntryKind, entry, keep_near_events, omit_middle,
 };
 use crate::checks::{Finding, FindingResult};
 use crate::evidence::History;
@@ -224,10 +224,6 @@ fn lane_of(action: Action) -> usize {
         _ if action.is_fault() => BROKER,
         _ => CONSUMER,
     }
-}
-
-fn entry(at_us: u64, kind: TimelineEntryKind, lane: Option<usize>, words: String) -> TimelineEntry {
-    TimelineEntry { at_us, kind, lane, to: None, events: Vec::new(), words }
 }
 
 /// Something that the worker reports to have passed between two lanes.

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) use self::step::Step;
 use super::TimelineEntryKind::{End, Phase, Seen};
 use super::entries::{TimelineBuilder, describe_exit};
-use super::{TimelineEntry, keep_near};
+use super::{TimelineEntry, entry, keep_near};
 use crate::checks::disposition::EventAccounts;
 use crate::checks::state::expectations;
 use crate::checks::{Finding, FindingResult, format_count, format_ids};
@@ -76,7 +76,8 @@ impl<'a> ServiceTimeline<'a> {
         if steps.len() > MAX_STEPS {
             let middle = MAX_STEPS * 2 / 3..steps.len() - MAX_STEPS / 3;
             let words = format!("{} omitted", format_count(middle.len() as u64, "step"));
-            let placeholder = Step::note(steps[middle.start].entry.at_us, Phase, words);
+            let placeholder =
+                Step::from(entry(steps[middle.start].entry.at_us, Phase, None, words));
             steps.splice(middle, [placeholder]);
         }
         steps
@@ -101,8 +102,7 @@ impl<'a> ServiceTimeline<'a> {
     }
 
     fn is_service(&self, process: &Process) -> bool {
-        let mut workers = self.unit.workers.iter();
-        workers.any(|(name, spec)| spec.program.is_some() && process.belongs_to(name))
+        crate::verdict::validity::is_service(self.unit, process)
     }
 
     /// In a pipeline, the service of a process. Each has its own attempts and order of events.
@@ -162,7 +162,8 @@ impl<'a> ServiceTimeline<'a> {
                     steps.push(steps::call_step(self, call, at_us, builder));
                 }
                 Event::Evicted { .. } if !is_cleaning_up => {
-                    steps.push(eviction_entry(at_us, builder).into());
+                    let words = String::from("the runner forces a rebalance");
+                    steps.push(entry(at_us, Seen, Some(builder.broker_lane()), words).into());
                 }
                 Event::Settle { step: SettleStep::FinalReads, done: true, .. }
                     if accounts.is_empty() =>
@@ -213,8 +214,7 @@ impl<'a> ServiceTimeline<'a> {
             words += &format!("; written by {}", format_ids(writers));
         }
         let events = vec![self.event.clone()];
-        let at_us = final_reads.at_us;
-        Some(TimelineEntry { at_us, kind: End, lane: None, to: None, events, words })
+        Some(TimelineEntry { events, ..entry(final_reads.at_us, End, None, words) })
     }
 }
 
@@ -227,24 +227,12 @@ fn killed_processes(history: &History) -> BTreeSet<&Process> {
     killed.collect()
 }
 
-fn eviction_entry(at_us: u64, builder: &TimelineBuilder<'_>) -> TimelineEntry {
-    TimelineEntry {
-        at_us,
-        kind: Seen,
-        lane: Some(builder.broker_lane()),
-        to: None,
-        events: Vec::new(),
-        words: String::from("the runner forces a rebalance"),
-    }
-}
-
 fn process_step(
     at_us: u64,
     process: &Process,
     change: String,
     builder: &TimelineBuilder<'_>,
 ) -> Step {
-    let mut step = Step::note(at_us, Seen, change);
-    step.entry.lane = builder.worker_lane(process);
+    let step = Step::from(entry(at_us, Seen, builder.worker_lane(process), change));
     Step { process: Some(process.clone()), ..step }
 }

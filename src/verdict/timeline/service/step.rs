@@ -29,11 +29,6 @@ impl From<TimelineEntry> for Step {
 }
 
 impl Step {
-    /// Something that the runner notes about the whole unit.
-    pub(super) fn note(at_us: u64, kind: TimelineEntryKind, words: String) -> Self {
-        TimelineEntry { at_us, kind, lane: None, to: None, events: Vec::new(), words }.into()
-    }
-
     /// Something that a service did with an event, from one lane to another.
     pub(super) fn work(
         at_us: u64,
