@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::finding::{Tally, source_label};
 use super::late_redeliveries::repeated_deliveries;
 use super::queries::{
-    is_consumer, lock_waits, non_consumer_processes, publish_status_by_event, source_positions,
-    unsent_events, without_batch_index, writers_of,
+    is_consumer, lock_waits, non_consumer_processes, source_positions, unsent_events,
+    without_batch_index, writers_of,
 };
 use super::{Bound, Examination, Missing, Named, Rule, Scope};
 use crate::evidence::History;
@@ -41,7 +41,7 @@ impl Rule for DeliveriesSpec {
         let reported_counts = count_deliveries(history);
         let proxied_counts = count_proxied_deliveries(history);
         let broker_agrees = broker_total_matches(history, &reported_counts);
-        let publishes = publish_status_by_event(history);
+        let maybe_unsent = unsent_events(history, scope);
         let affected = history.affected_events();
         let repeated = LazyCell::new(|| repeated_deliveries(history));
         let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();

@@ -478,3 +478,11 @@ pub(crate) fn workload_order(history: &History) -> FxHashMap<&str, (usize, &str)
     let planned = history.planned_events().enumerate();
     planned.map(|(index, one)| (one.event.as_str(), (index, one.key.as_str()))).collect()
 }
+
+pub(crate) fn is_timeout(event: &Event) -> bool {
+    matches!(
+        event,
+        Event::Waited { met: false, .. }
+            | Event::Settle { step: SettleStep::Expected, done: false, .. }
+    )
+}

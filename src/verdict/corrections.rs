@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::crash_map::has_redelivery_to_service;
 use super::facts::can_slice;
-use super::liveness::{is_timeout, unfinished_work};
+use super::liveness::unfinished_work;
 use super::metrics::EventCounters;
 use super::pending_publishes::PendingPublishes;
 use super::receipts::{fault_reports, is_unconfirmed_service_kill};
@@ -19,7 +19,7 @@ use super::unit::is_lost_during_cut;
 use crate::checks::aborted_reads::aborted_reads;
 use crate::checks::late_redeliveries::{repeated_dead_letters, repeated_deliveries};
 use crate::checks::published::publishes_to_own_input;
-use crate::checks::queries::{PublishStatus, publish_status_by_event};
+use crate::checks::queries::{PublishStatus, is_timeout, publish_status_by_event};
 use crate::checks::state::risks::Risk;
 use crate::checks::state::serial_defects::idle_exit;
 use crate::checks::state::{has_copied_output, has_times};

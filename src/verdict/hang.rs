@@ -3,12 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use super::liveness::is_timeout;
 use super::metrics::EventCounters;
 use super::pending_publishes::publish_timeout;
 use super::slowness::load_average;
 use super::validity::EvidenceProblem;
 use super::{FaultReport, timers};
+use crate::checks::queries::is_timeout;
 use crate::checks::{format_count, format_fault};
 use crate::evidence::History;
 use crate::evidence::event::{AttestedComponent, Event, Process};

@@ -11,7 +11,7 @@ use super::timers;
 use crate::checks::disposition::{Disposition, EventAccount, EventFate, cached_accounts};
 use crate::checks::format_ids;
 use crate::checks::queries::{
-    EventAndDestination, PublishStatus, outbox_transitions, source_cursors,
+    EventAndDestination, PublishStatus, is_timeout, outbox_transitions, source_cursors,
 };
 use crate::completion::limits::{
     CRASH_LOOP_EXITS, DEADLINE_SHARE, NACK_DELAY, REACTION, REDELIVERY_LOOP, SLOWNESS_FACTOR,
@@ -20,7 +20,7 @@ use crate::completion::limits::{
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::decision::{Decision, Stall};
-use crate::evidence::event::{Event, Exit, Process, ReadKind, Record, SettleStep};
+use crate::evidence::event::{Event, Exit, Process, ReadKind, Record};
 use crate::evidence::source::{LoadError, LoadedHistory};
 use crate::evidence::starvation::Starvation;
 use crate::names::setting_names::SettingNames;
@@ -64,14 +64,6 @@ type EventSortKey = (usize, String);
 
 fn sort_key(event: &str) -> EventSortKey {
     (event.len(), event.to_owned())
-}
-
-pub(super) fn is_timeout(event: &Event) -> bool {
-    matches!(
-        event,
-        Event::Waited { met: false, .. }
-            | Event::Settle { step: SettleStep::Expected, done: false, .. }
-    )
 }
 
 /// The progress on all events of a unit until its first timeout.

@@ -12,14 +12,14 @@ use super::metadata::contains_any;
 use super::races::sharing::Sharing;
 use super::risks::Risk;
 use super::{StateSpec, footprints, recorded_tables};
-use crate::checks::queries::{final_reads_done, retry_topic_backlog, source_positions};
+use crate::checks::queries::{final_reads_done, is_timeout, retry_topic_backlog, source_positions};
 use crate::completion::limits::{STOP_EXITS, STOP_PAUSE};
 use crate::completion::rules::start_up::is_idle_exit;
 use crate::evidence::History;
 use crate::evidence::event::decision::{Decision, Stall};
 use crate::evidence::event::names::UsedNames;
 use crate::evidence::event::table::{Table, events_in};
-use crate::evidence::event::{Event, FaultStage, ReadKind, Record, SettleStep};
+use crate::evidence::event::{Event, FaultStage, ReadKind, Record};
 use crate::evidence::secrets::is_generated;
 use crate::names::TopicRole;
 use crate::names::event_id::ordinal_of;
@@ -87,7 +87,7 @@ impl StateSpec {
 
     /// Exits during a fault are no standstill if the service went on to finish its work.
     fn standstill(&self, history: &History) -> Option<Standstill> {
-        let has_timed_out = || history.global_events().any(is_unmet_wait);
+        let has_timed_out = || history.global_events().any(is_timeout);
         let is_possible =
             self.bad_message_before.is_some() || self.may_stop.is_some() && has_timed_out();
         is_possible.then(|| standstill(history)).flatten()
@@ -316,14 +316,6 @@ fn has_internal_queue(history: &History) -> bool {
     written.any(|write| write.is_internal && !write.is_compacted)
 }
 
-fn is_unmet_wait(event: &Event) -> bool {
-    matches!(
-        event,
-        Event::Waited { met: false, .. }
-            | Event::Settle { step: SettleStep::Expected, done: false, .. }
-    )
-}
-
 /// How the service stopped after its first delivery.
 fn standstill(history: &History) -> Option<Standstill> {
     if !final_reads_done(history) {
@@ -365,7 +357,7 @@ fn undecided_standstill(history: &History, records: &[Record]) -> Option<Standst
                 if is_idle_exit(*exit, receivers.contains(process)) => {}
             Event::ProgramExited { .. } => exits += 1,
             Event::CapReached { .. } => return Some(Standstill::RedeliveryLoop),
-            _ if is_unmet_wait(event) => {
+            _ if is_timeout(event) => {
                 is_stalled = at_us.saturating_sub(progress_us) >= STOP_PAUSE.as_micros() as u64;
             }
             _ => {}

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::diff::{ColumnMask, Difference, rows};
+use super::diff::{ColumnMask, Difference, MaskedRow, rows};
 use super::disclosure::Originals;
 use super::incomparable::Incomparable;
 use super::times::{RunPeriod, TimedValue};
@@ -16,9 +16,6 @@ use crate::evidence::event::Event;
 use crate::evidence::event::decision::{Decision, Finish, GiveUp};
 use crate::evidence::event::table::{Row, Table, TableKind, events_in};
 use crate::names::setting_names::SettingNames;
-
-/// A row's values by column, after masking.
-type Values<'a> = BTreeMap<&'a str, &'a str>;
 
 /// The concealed tables of a run.
 #[derive(Clone, Copy)]
@@ -106,7 +103,7 @@ impl Survey<'_> {
     /// Looks at the rows that name an event, and that the fault-free run does not have.
     fn add_rows(&mut self, table: &Table, reference: &Table, mask: &ColumnMask) {
         let expected = mask.group(reference);
-        let mut counterparts: BTreeMap<&BTreeSet<String>, Vec<&Values<'_>>> = BTreeMap::new();
+        let mut counterparts: BTreeMap<&BTreeSet<String>, Vec<&MaskedRow<'_>>> = BTreeMap::new();
         for (values, group) in &expected {
             counterparts.entry(&group[0].events).or_default().push(values);
         }
@@ -142,7 +139,7 @@ impl Survey<'_> {
 
     /// Whether a row differs only in numbers, such as a sum or its attempts, or has further values,
     /// such as its last error. More work would not undo that.
-    fn is_alike(&self, actual: &Values<'_>, expected: &Values<'_>) -> bool {
+    fn is_alike(&self, actual: &MaskedRow<'_>, expected: &MaskedRow<'_>) -> bool {
         let is_number = |value: &str| self.readable(value).parse::<f64>().is_ok();
         expected.iter().all(|(column, expected_value)| {
             actual.get(*column).is_some_and(|value| *value == *expected_value || is_number(value))

@@ -34,8 +34,9 @@ mod withhold;
 
 use super::FaultReport;
 use crate::checks::Scope;
+use crate::checks::fault_windows::stages_of;
 use crate::evidence::History;
-use crate::evidence::event::{Event, FaultStage};
+use crate::evidence::event::FaultStage;
 use crate::names::serialized_name;
 use crate::spec::frame::FrameSpec;
 use crate::spec::{FaultSpec, skew};
@@ -94,7 +95,7 @@ pub(super) fn fault_reports(history: &History, scope: &Scope) -> Vec<FaultReport
 /// One report, or one for each step of a chaos schedule.
 fn reports_of(fault: &FaultSpec, history: &History, scope: &Scope) -> Vec<FaultReport> {
     let descriptor = fault.describe();
-    let stages = recorded_stages(history, descriptor.id);
+    let stages = stages_of(history, descriptor.id);
     let receipt = match fault {
         FaultSpec::Kill(spec) => kill::confirm(spec, &stages, history),
         FaultSpec::Terminate(spec) => terminate::confirm(spec, &stages, history),
@@ -145,14 +146,6 @@ fn target(fault: &FaultSpec) -> String {
     }
 }
 
-fn recorded_stages<'a>(history: &'a History, fault_id: &str) -> Vec<(u64, &'a FaultStage)> {
-    let stages = history.global_records().filter_map(|record| match &record.event {
-        Event::Fault(step) if step.fault == fault_id => Some((record.seq, &step.stage)),
-        _ => None,
-    });
-    stages.collect()
-}
-
 /// Whether the fault is confirmed to be over. `None` if it has nothing to heal.
 fn healed(fault: &FaultSpec, stages: &Stages<'_>, history: &History) -> Option<bool> {
     let last_heal = stages.iter().rev().find_map(|&(_, stage)| match stage {
@@ -194,6 +187,6 @@ fn healed(fault: &FaultSpec, stages: &Stages<'_>, history: &History) -> Option<b
 
 /// Whether the fault killed a service, and the database or the broker does not confirm where.
 pub(super) fn is_unconfirmed_service_kill(spec: &FrameSpec, history: &History) -> bool {
-    let stages = recorded_stages(history, &spec.id);
+    let stages = stages_of(history, &spec.id);
     matches!(service_kill::confirm(spec, &stages, history), Some(Err(_)))
 }
