@@ -3,7 +3,7 @@
 use super::excuses::Effect;
 use super::symptom::{Results, SymptomKind as Kind};
 use super::trace::{Call, MS, Message, Trace};
-use super::triggers::{TriggerKind, Triggers, timeout_due};
+use super::triggers::{TriggerKind, timeout_due};
 use super::{commits, share_groups};
 use crate::evidence::event::script::FrameKind;
 use crate::spec::script::Action;
@@ -13,11 +13,7 @@ const IN_FLIGHT: u64 = 100 * MS;
 /// A redelivery that was requested before the ACK may still have to be read from storage.
 const REQUEST_IN_PROGRESS: u64 = 1_000 * MS;
 
-pub(super) fn stays_acknowledged(
-    trace: &Trace<'_>,
-    triggers: &Triggers<'_>,
-    results: &mut Results,
-) {
+pub(super) fn stays_acknowledged(trace: &Trace<'_>, results: &mut Results) {
     if let Some(group) = trace.setup.share_group {
         return share_groups::stays_acknowledged(trace, group, results);
     }
@@ -28,7 +24,7 @@ pub(super) fn stays_acknowledged(
         if trace.has_copies(message) || !trace.is_acknowledged_singly(message) {
             continue;
         }
-        if is_dead_lettered_after_ack(trace, triggers, event, message) {
+        if is_dead_lettered_after_ack(trace, event, message) {
             results.count_item();
             results.fail(
                 Kind::DeadLetteredAfterAck,
@@ -45,7 +41,7 @@ pub(super) fn stays_acknowledged(
         let Some((confirmed, invoked, action)) = confirmations.min() else { continue };
         results.count_item();
         let last_dispatch = last_dispatch_by(trace, message, confirmed);
-        let is_requested = triggers.is_due_in(event, last_dispatch, confirmed);
+        let is_requested = trace.triggers.is_due_in(event, last_dispatch, confirmed);
         let allowance = if is_requested { REQUEST_IN_PROGRESS } else { IN_FLIGHT };
         let mut dispatches = trace.frames_of(message, FrameKind::Dispatch);
         let Some(dispatch) = dispatches.find(|frame| frame.at > confirmed + allowance) else {
@@ -87,12 +83,7 @@ fn confirmed_by_close(trace: &Trace<'_>, message: &Message<'_>, ack: &Call<'_>) 
 
 /// Whether the client published a message to the DLQ after the application had acknowledged its
 /// last delivery, with nothing left that could ask for it again.
-fn is_dead_lettered_after_ack(
-    trace: &Trace<'_>,
-    triggers: &Triggers<'_>,
-    event: &str,
-    message: &Message<'_>,
-) -> bool {
+fn is_dead_lettered_after_ack(trace: &Trace<'_>, event: &str, message: &Message<'_>) -> bool {
     let Some(last) = message.received.last().filter(|_| trace.is_in_dlq(event)) else {
         return false;
     };
@@ -102,7 +93,7 @@ fn is_dead_lettered_after_ack(
     let Some(published) = publishes.find(|frame| frame.at > message.received[0].at) else {
         return false;
     };
-    let affecting = triggers.affecting(trace, event, message);
+    let affecting = trace.triggers_of(event, message);
     let is_disrupted = affecting
         .iter()
         .any(|trigger| trigger.kind == TriggerKind::Disruption && trigger.due < published.at);

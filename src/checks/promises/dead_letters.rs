@@ -3,14 +3,14 @@
 use super::excuses::Effect;
 use super::symptom::{Results, SymptomKind as Kind};
 use super::trace::{Call, Message, Received, Trace};
-use super::triggers::{TriggerKind, Triggers};
+use super::triggers::TriggerKind;
 use crate::checks::finding::format_count;
 use crate::evidence::event::script::FrameKind;
 
-pub(super) fn dead_lettered(trace: &Trace<'_>, triggers: &Triggers<'_>, results: &mut Results) {
+pub(super) fn dead_lettered(trace: &Trace<'_>, results: &mut Results) {
     let Some(max_deliveries) = trace.setup.max_deliveries else { return };
     check_dead_letters(trace, results, max_deliveries as usize);
-    check_attempts(trace, triggers, results, max_deliveries as usize);
+    check_attempts(trace, results, max_deliveries as usize);
 }
 
 fn check_dead_letters(trace: &Trace<'_>, results: &mut Results, max_deliveries: usize) {
@@ -46,12 +46,7 @@ fn check_dead_letters(trace: &Trace<'_>, results: &mut Results, max_deliveries: 
 }
 
 /// Only nacks count, because the clients differ in how many retries they allow.
-fn check_attempts(
-    trace: &Trace<'_>,
-    triggers: &Triggers<'_>,
-    results: &mut Results,
-    max_deliveries: usize,
-) {
+fn check_attempts(trace: &Trace<'_>, results: &mut Results, max_deliveries: usize) {
     for (event, message) in trace.messages.iter().filter(|(_, one)| !trace.has_copies(one)) {
         let redeliveries = message.received.windows(2).take(max_deliveries);
         let after_nacks =
@@ -61,7 +56,7 @@ fn check_attempts(
         }
         // A disruption can reset the broker's count, or keep the client from the DLQ.
         let extra_delivery = message.received[max_deliveries].at;
-        let is_disrupted = triggers.affecting(trace, event, message).iter().any(|trigger| {
+        let is_disrupted = trace.triggers_of(event, message).iter().any(|trigger| {
             trigger.kind == TriggerKind::Disruption && trigger.started < extra_delivery
         });
         // The DLQ producer can need longer to reconnect than the consumer.

@@ -37,7 +37,6 @@ pub(crate) use self::symptom::Symptom;
 #[cfg(feature = "servers")]
 pub(crate) use self::symptom::SymptomKind;
 use self::trace::Trace;
-use self::triggers::Triggers;
 use super::finding::{Tally, format_count};
 use super::{Finding, FindingResult};
 use crate::evidence::History;
@@ -66,7 +65,7 @@ struct Promise {
     statement: &'static str,
     /// What the rule counts.
     item: &'static str,
-    rule: fn(&Trace<'_>, &Triggers<'_>, &mut Results),
+    rule: fn(&Trace<'_>, &mut Results),
 }
 
 const PROMISES: [Promise; 13] = [
@@ -74,13 +73,13 @@ const PROMISES: [Promise; 13] = [
         name: "delivered",
         statement: "every confirmed publish is delivered unchanged, before it is committed",
         item: "publish result",
-        rule: |trace, _, results| delivery::delivered(trace, results),
+        rule: delivery::delivered,
     },
     Promise {
         name: "redelivered",
         statement: "a message that is not acknowledged is redelivered or dead-lettered",
         item: "unacknowledged message",
-        rule: |trace, _, results| delivery::redelivered(trace, results),
+        rule: delivery::redelivered,
     },
     Promise {
         name: "dead_lettered",
@@ -117,37 +116,37 @@ const PROMISES: [Promise; 13] = [
         name: "flushed",
         statement: "no publish is pending after a flush or a close",
         item: "message",
-        rule: |trace, _, results| calls::flushed(trace, results),
+        rule: calls::flushed,
     },
     Promise {
         name: "backlog_cleared",
         statement: "no backlog remains once a consumer has acknowledged all that it receives",
         item: "subscription",
-        rule: |trace, _, results| delivery::backlog_cleared(trace, results),
+        rule: delivery::backlog_cleared,
     },
     Promise {
         name: "calls_return",
         statement: "every call returns, and every publish gets a result",
         item: "call",
-        rule: |trace, _, results| calls::calls_return(trace, results),
+        rule: calls::calls_return,
     },
     Promise {
         name: "calls_succeed",
         statement: "a call fails only because of a fault, a failed publish or a rebalance",
         item: "call",
-        rule: |trace, _, results| calls::calls_succeed(trace, results),
+        rule: calls::calls_succeed,
     },
     Promise {
         name: "recovers",
         statement: "while no fault is active, new publishes succeed and consumers advance",
         item: "message",
-        rule: |trace, _, results| recovery::recovers(trace, results),
+        rule: recovery::recovers,
     },
     Promise {
         name: "atomic",
         statement: "a transaction takes effect whole, and only if it is committed",
         item: "transaction",
-        rule: |trace, _, results| transactions::atomic(trace, results),
+        rule: transactions::atomic,
     },
 ];
 
@@ -179,13 +178,12 @@ pub(crate) fn has_excuses(setup: &Setup, script: &Script, history: &History) -> 
 }
 
 fn apply_promises(trace: &Trace<'_>) -> (Vec<Finding>, BTreeMap<Symptom, String>) {
-    let triggers = Triggers::of(trace);
     let mut findings = Vec::new();
     let mut all_symptoms = BTreeMap::new();
     for promise in &PROMISES {
         let tally = Tally::new(promise.name, promise.statement.to_owned(), EvidenceSource::Claimed);
         let mut results = Results::new(promise.name, tally);
-        (promise.rule)(trace, &triggers, &mut results);
+        (promise.rule)(trace, &mut results);
         let (tally, symptoms) = results.into_parts();
         if tally.is_empty() {
             continue;

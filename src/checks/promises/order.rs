@@ -8,18 +8,17 @@ use super::offsets::{Jump, Offsets};
 use super::symptom::{Results, SymptomKind as Kind};
 use super::trace::{Call, Message, Trace};
 use super::transactions::committed_positions;
-use super::triggers::Triggers;
 use crate::names::{LogCoordinates, Position};
 use crate::spec::script::{Action, Shape};
 
-pub(super) fn ordered(trace: &Trace<'_>, triggers: &Triggers<'_>, results: &mut Results) {
+pub(super) fn ordered(trace: &Trace<'_>, results: &mut Results) {
     if !trace.is_kafka() || trace.producer_has("enable.idempotence") {
         check_log_order(trace, results);
     }
     if trace.is_kafka() {
         check_skipped_offsets(trace, results);
     } else if !trace.setup.is_shared && trace.has_seen_every_dispatch() {
-        check_pulsar_delivery_order(trace, triggers, results);
+        check_pulsar_delivery_order(trace, results);
     }
 }
 
@@ -78,12 +77,12 @@ fn check_skipped_offsets(trace: &Trace<'_>, results: &mut Results) {
 }
 
 /// A message that a redelivery can affect may come before or after any other.
-fn check_pulsar_delivery_order(trace: &Trace<'_>, triggers: &Triggers<'_>, results: &mut Results) {
+fn check_pulsar_delivery_order(trace: &Trace<'_>, results: &mut Results) {
     let mut previous_by_partition = BTreeMap::new();
     for received in trace.deliveries.values() {
         let delivery = received.delivery;
         let Some(message) = trace.messages.get(delivery.event.as_str()) else { continue };
-        let affecting = triggers.affecting(trace, &delivery.event, message);
+        let affecting = trace.triggers_of(&delivery.event, message);
         if affecting.iter().any(|trigger| trigger.due <= received.at) {
             continue;
         }

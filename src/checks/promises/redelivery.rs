@@ -4,17 +4,13 @@ use super::excuses::Effect;
 use super::offsets::{Jump, Offsets};
 use super::symptom::{Results, SymptomKind as Kind};
 use super::trace::{MS, Message, Received, Trace};
-use super::triggers::{Trigger, TriggerKind, Triggers};
+use super::triggers::{Trigger, TriggerKind};
 use crate::evidence::event::script::FrameKind;
 
 /// An ACK and a dispatch that pass the proxy within this time may have crossed.
 const CROSSING_WINDOW: u64 = 300 * MS;
 
-pub(super) fn no_needless_redelivery(
-    trace: &Trace<'_>,
-    triggers: &Triggers<'_>,
-    results: &mut Results,
-) {
+pub(super) fn no_needless_redelivery(trace: &Trace<'_>, results: &mut Results) {
     for _ in trace.messages.values().filter(|message| !message.received.is_empty()) {
         results.count_item();
     }
@@ -26,7 +22,7 @@ pub(super) fn no_needless_redelivery(
         if !has_seen_every_dispatch {
             return results.mark_undecided(event, "the proxy could not read every dispatch");
         }
-        let affecting = triggers.affecting(trace, event, message);
+        let affecting = trace.triggers_of(event, message);
         let again = message.received[1];
         let redelivered = redelivery_time(trace, message);
         if !affecting.iter().any(|trigger| trigger.started <= redelivered) {
@@ -41,7 +37,7 @@ pub(super) fn no_needless_redelivery(
     }
 }
 
-pub(super) fn nack_delay(trace: &Trace<'_>, triggers: &Triggers<'_>, results: &mut Results) {
+pub(super) fn nack_delay(trace: &Trace<'_>, results: &mut Results) {
     if trace.is_kafka() || !trace.has_seen_every_dispatch() {
         return;
     }
@@ -50,7 +46,7 @@ pub(super) fn nack_delay(trace: &Trace<'_>, triggers: &Triggers<'_>, results: &m
         let mut nacks = trace.settlements(message).filter(|call| call.action.nacks());
         let Some(nack) = nacks.find(|call| call.invoked <= redelivered) else { continue };
         results.count_item();
-        let affecting = triggers.affecting(trace, event, message);
+        let affecting = trace.triggers_of(event, message);
         if affecting.iter().all(|trigger| redelivered < trigger.due) {
             let after_ms = (redelivered - nack.invoked) / MS;
             let delay_ms = trace.consumer_timer("nack_delay_ms") / MS;

@@ -8,6 +8,7 @@ use super::clients::{Client, Partition, partition_of};
 use super::excuses::{Effect, Excuses};
 use super::periods::{FOREVER, Period};
 use super::transactions::Transaction;
+use super::triggers::Triggers;
 use super::{PUBLISH_TIMEOUTS, Setup};
 use crate::evidence::History;
 use crate::evidence::event::script::{Delivery, FrameKind, Invocation};
@@ -142,6 +143,7 @@ pub(super) struct Trace<'a> {
     pub(super) transactions: Vec<Transaction>,
     pub(super) drain_passes: Vec<DrainPass>,
     pub(super) excuses: Excuses,
+    pub(super) triggers: Triggers<'a>,
     /// The time of the last record.
     pub(super) ended: u64,
     pub(super) hang: Option<Hang>,

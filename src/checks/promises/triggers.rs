@@ -89,30 +89,27 @@ impl<'a> Triggers<'a> {
         entries.map(|index| &self.by_entry[*index]).chain([&self.of_subscription])
     }
 
+    /// Whether a nack or a timeout that affects the event became due in this interval.
+    pub(super) fn is_due_in(&self, event: &str, from: u64, to: u64) -> bool {
+        self.timers_of(event).any(|timers| timers.by_due_time.range(from..=to).next().is_some())
+    }
+}
+
+impl<'a> Trace<'a> {
     /// The first disruption that affects a message, and the first timers to start and to be due.
-    pub(super) fn affecting(
-        &self,
-        trace: &Trace<'a>,
-        event: &str,
-        message: &Message<'a>,
-    ) -> Vec<Trigger<'a>> {
-        let first_dispatch = trace.frames_of(message, FrameKind::Dispatch).next();
+    pub(super) fn triggers_of(&self, event: &str, message: &Message<'a>) -> Vec<Trigger<'a>> {
+        let first_dispatch = self.frames_of(message, FrameKind::Dispatch).next();
         let dispatched = first_dispatch.map_or(0, |frame| frame.at);
         let mut triggers = Vec::new();
-        if let Some((started, _)) = trace.excuses.first_from(Effect::Redelivery, dispatched) {
+        if let Some((started, _)) = self.excuses.first_from(Effect::Redelivery, dispatched) {
             let kind = TriggerKind::Disruption;
             triggers.push(Trigger { kind, started, due: started, entry: None });
         }
-        for timers in self.timers_of(event) {
+        for timers in self.triggers.timers_of(event) {
             triggers.extend(timers.first_started);
             triggers.extend(timers.by_due_time.values().next().copied());
         }
         triggers
-    }
-
-    /// Whether a nack or a timeout that affects the event became due in this interval.
-    pub(super) fn is_due_in(&self, event: &str, from: u64, to: u64) -> bool {
-        self.timers_of(event).any(|timers| timers.by_due_time.range(from..=to).next().is_some())
     }
 }
 

@@ -7,6 +7,7 @@ use crate::checks::promises::Setup;
 use crate::checks::promises::clients::{Partition, Rebalance, partition_of};
 use crate::checks::promises::excuses::Excuses;
 use crate::checks::promises::transactions;
+use crate::checks::promises::triggers::Triggers;
 use crate::evidence::History;
 use crate::evidence::event::script::{Delivery, Invocation, ScriptRecord};
 use crate::evidence::event::{Event, ReadKind};
@@ -41,6 +42,7 @@ impl<'a> Trace<'a> {
         let mut trace = indexer.trace;
         transactions::link(&mut trace);
         trace.excuses = Excuses::of(&trace);
+        trace.triggers = Triggers::of(&trace);
         trace
     }
 
@@ -65,6 +67,7 @@ impl<'a> Trace<'a> {
             transactions: Vec::new(),
             drain_passes: Vec::new(),
             excuses: Excuses::default(),
+            triggers: Triggers::default(),
             ended: 0,
             hang: None,
             crash: None,
