@@ -56,12 +56,12 @@ mod unfired;
 mod unit;
 mod validity;
 
+pub(crate) use run_report::{RunEvidence, judge_with_notes, summarize};
 pub use run_report::{cell_has_failed, judge};
 #[cfg(feature = "servers")]
 pub(crate) use run_report::{
     cell_has_failed_from, failed_cells, fails_without_faults, judge_cell, judge_trials,
 };
-pub(crate) use run_report::{judge_with_notes, summarize};
 
 /// Version of the report document.
 pub const REPORT_VERSION: u32 = 2;

@@ -18,7 +18,7 @@ use crate::plan::Plan;
 use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
 use crate::reports::service::facts::ServiceFacts;
 use crate::verdict::notes::NotesByCell;
-use crate::verdict::{self, CellReport, REVISION, RunReport};
+use crate::verdict::{self, CellReport, REVISION, RunEvidence, RunReport};
 
 pub(crate) const MERGED_FILE: &str = "merged.json";
 pub(crate) const MERGED_VERSION: u32 = 1;
@@ -78,8 +78,8 @@ impl RunPart {
         let mut hashes =
             vec![(PLAN_FILE.to_owned(), run.plan_sha256.clone()), name_and_hash(dir, RUN_FILE)?];
         hashes.extend(run.units.values().map(|unit| (unit.history.clone(), unit.sha256.clone())));
-        let (report, notes) =
-            verdict::judge_with_notes(plan, run, HistorySource::Disk(files), actual_hash);
+        let judged = RunEvidence { plan, run, source: HistorySource::Disk(files) };
+        let (report, notes) = verdict::judge_with_notes(judged, actual_hash);
         Ok(Self {
             dir: dir.to_owned(),
             name: root_hash(&hashes),

@@ -4,27 +4,22 @@
 use std::collections::BTreeSet;
 
 use super::control::judge_control;
-use super::run_report::judge_units;
+use super::run_report::{RunEvidence, judge_units};
+use super::state;
 use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
-use super::{RunRecord, state};
 use crate::checks::queries::{final_reads_done, settle_step_done};
 use crate::checks::{AlwaysOn, FindingResult};
 use crate::evidence::event::{Event, STORE_COMMAND_PLACE, SettleStep};
-use crate::evidence::source::HistorySource;
 use crate::names::Cause;
 use crate::names::identity::UnitId;
 use crate::plan::attempts::family_of;
 use crate::plan::{Cell, Plan, Unit};
 
 /// The ids of the spoiled units of these cells, and of the units that depend on those.
-pub(crate) fn units_to_repeat(
-    plan: &Plan,
-    cells: &[&Cell],
-    run: &RunRecord,
-    source: HistorySource<'_>,
-) -> BTreeSet<String> {
+pub(crate) fn units_to_repeat(evidence: RunEvidence<'_>, cells: &[&Cell]) -> BTreeSet<String> {
+    let plan = evidence.plan;
     let unit_ids = BTreeSet::from_iter(cells.iter().flat_map(|cell| unit_ids_of(plan, cell)));
-    let units = judge_units(plan, run, source, |unit| unit_ids.contains(&unit.id));
+    let units = judge_units(evidence, |unit| unit_ids.contains(&unit.id));
     let mut repeated_ids = BTreeSet::new();
     for cell in cells.iter().filter(|cell| cell.rate.is_none()) {
         let ids = unit_ids_of(plan, cell);
@@ -45,15 +40,10 @@ pub(crate) fn units_to_repeat(
 }
 
 /// Whether nothing but an unconfirmed fault keeps the cell from passing.
-pub(crate) fn lacks_only_its_fault(
-    plan: &Plan,
-    cell: &Cell,
-    run: &RunRecord,
-    source: HistorySource<'_>,
-) -> bool {
-    let ids = unit_ids_of(plan, cell);
-    let units = judge_units(plan, run, source, |unit| ids.contains(&unit.id));
-    let report = super::cell::cell_report(cell, &units, run);
+pub(crate) fn lacks_only_its_fault(evidence: RunEvidence<'_>, cell: &Cell) -> bool {
+    let ids = unit_ids_of(evidence.plan, cell);
+    let units = judge_units(evidence, |unit| ids.contains(&unit.id));
+    let report = super::cell::cell_report(cell, &units, evidence.run);
     report.cause == Some(Cause::FaultNotLanded)
         && report.controls.iter().all(|control| control.caught)
         && units.get(cell.subject.as_str()).is_some_and(|subject| !is_suspicious(subject, &units))

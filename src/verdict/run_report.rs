@@ -18,19 +18,27 @@ use crate::plan::{Cell, Plan, Unit};
 /// By unit id, the history or the reason why it could not be read.
 type Histories = BTreeMap<String, Result<History, String>>;
 
+/// Everything that the verdicts of a run depend on.
+#[derive(Clone, Copy)]
+pub(crate) struct RunEvidence<'a> {
+    pub(crate) plan: &'a Plan,
+    pub(crate) run: &'a RunRecord,
+    pub(crate) source: HistorySource<'a>,
+}
+
 /// Gives every cell of the plan its outcome. A unit without an entry in `histories` never ran.
 pub fn judge(plan: &Plan, run: &RunRecord, histories: &Histories, root_hash: &str) -> RunReport {
-    let (report, _) = judge_with_notes(plan, run, HistorySource::Memory(histories), root_hash);
+    let evidence = RunEvidence { plan, run, source: HistorySource::Memory(histories) };
+    let (report, _) = judge_with_notes(evidence, root_hash);
     report
 }
 
 pub(crate) fn judge_with_notes(
-    plan: &Plan,
-    run: &RunRecord,
-    source: HistorySource<'_>,
+    evidence: RunEvidence<'_>,
     root_hash: &str,
 ) -> (RunReport, NotesByCell) {
-    let units = judge_units(plan, run, source, |_| true);
+    let RunEvidence { plan, run, source } = evidence;
+    let units = judge_units(evidence, |_| true);
     let trials = plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect();
     let (planned, mut cells, old_versions) = against::combine(&plan.cells, trials);
     for cell in &mut cells {
@@ -76,15 +84,13 @@ pub(crate) fn judge_with_notes(
 
 /// Judges small units in parallel, and large ones one at a time to bound memory.
 pub(super) fn judge_units<'a>(
-    plan: &'a Plan,
-    run: &RunRecord,
-    source: HistorySource<'_>,
+    evidence: RunEvidence<'a>,
     is_selected: impl Fn(&Unit) -> bool,
 ) -> JudgedUnits<'a> {
-    let selected = plan.units.iter().filter(|unit| is_selected(unit));
+    let selected = evidence.plan.units.iter().filter(|unit| is_selected(unit));
     let (large, small): (Vec<&Unit>, Vec<&Unit>) =
-        selected.partition(|unit| source.is_large(&unit.id));
-    let judge_unit = |unit: &'a Unit| (unit.id.as_str(), JudgedUnit::new(plan, unit, run, source));
+        selected.partition(|unit| evidence.source.is_large(&unit.id));
+    let judge_unit = |unit: &'a Unit| (unit.id.as_str(), JudgedUnit::new(evidence, unit));
     let mut units: JudgedUnits<'a> = small.into_par_iter().map(judge_unit).collect();
     units.extend(large.into_iter().map(judge_unit));
     units
@@ -93,69 +99,49 @@ pub(super) fn judge_units<'a>(
 /// Whether a cell has already failed while other units still run. That needs only the histories of
 /// its subject and its baseline.
 pub fn cell_has_failed(plan: &Plan, cell: &Cell, run: &RunRecord, histories: &Histories) -> bool {
-    cell_has_failed_from(plan, cell, run, HistorySource::Memory(histories))
+    let evidence = RunEvidence { plan, run, source: HistorySource::Memory(histories) };
+    cell_has_failed_from(evidence, cell)
 }
 
-pub(crate) fn cell_has_failed_from(
-    plan: &Plan,
-    cell: &Cell,
-    run: &RunRecord,
-    source: HistorySource<'_>,
-) -> bool {
-    !failed_cells(plan, std::slice::from_ref(cell), run, source).is_empty()
+pub(crate) fn cell_has_failed_from(evidence: RunEvidence<'_>, cell: &Cell) -> bool {
+    !failed_cells(evidence, std::slice::from_ref(cell)).is_empty()
 }
 
 /// The ids of the cells that have already failed. A unit that they share is judged once.
-pub(crate) fn failed_cells(
-    plan: &Plan,
-    cells: &[Cell],
-    run: &RunRecord,
-    source: HistorySource<'_>,
-) -> BTreeSet<String> {
+pub(crate) fn failed_cells(evidence: RunEvidence<'_>, cells: &[Cell]) -> BTreeSet<String> {
     let unit_ids: BTreeSet<String> = cells.iter().flat_map(|cell| cell.deciding_ids()).collect();
-    let mut units = judge_units(plan, run, source, |unit| unit_ids.contains(&unit.id));
+    let mut units = judge_units(evidence, |unit| unit_ids.contains(&unit.id));
     units.retain(|_, unit| unit.history.is_some());
     let has_failed = |cell: &&Cell| {
-        units.contains_key(cell.subject.as_str()) && fails_without_controls(cell, &units, run)
+        units.contains_key(cell.subject.as_str())
+            && fails_without_controls(cell, &units, evidence.run)
     };
     cells.iter().filter(has_failed).map(|cell| cell.id.clone()).collect()
 }
 
 /// Whether any fault-free run of the plan fails, so that faults would show nothing more.
 #[cfg(feature = "servers")]
-pub(crate) fn fails_without_faults(
-    plan: &Plan,
-    run: &RunRecord,
-    source: HistorySource<'_>,
-) -> bool {
-    let units = judge_units(plan, run, source, Unit::is_reference);
+pub(crate) fn fails_without_faults(evidence: RunEvidence<'_>) -> bool {
+    let units = judge_units(evidence, Unit::is_reference);
     units.values().any(|unit| super::fault_free::failure_of(unit, &units).is_some())
 }
 
 /// The report of one cell. Loads only the histories of those units.
 #[cfg(feature = "servers")]
-pub(crate) fn judge_cell(
-    plan: &Plan,
-    cell: &Cell,
-    run: &RunRecord,
-    source: HistorySource<'_>,
-) -> super::CellReport {
+pub(crate) fn judge_cell(evidence: RunEvidence<'_>, cell: &Cell) -> super::CellReport {
     let unit_ids = BTreeSet::from_iter(super::cell::unit_ids(cell));
-    let units = judge_units(plan, run, source, |unit| unit_ids.contains(&unit.id));
-    cell_report(cell, &units, run)
+    let units = judge_units(evidence, |unit| unit_ids.contains(&unit.id));
+    cell_report(cell, &units, evidence.run)
 }
 
 /// The report of each cell, before the trials of a scenario are combined.
 #[cfg(feature = "servers")]
-pub(crate) fn judge_trials(
-    plan: &Plan,
-    run: &RunRecord,
-    source: HistorySource<'_>,
-) -> Vec<CellReport> {
+pub(crate) fn judge_trials(evidence: RunEvidence<'_>) -> Vec<CellReport> {
+    let RunEvidence { plan, run, .. } = evidence;
     let subject_ids = BTreeSet::from_iter(plan.cells.iter().flat_map(|cell| cell.subject_ids()));
     let is_needed =
         |unit: &Unit| unit.kind != crate::plan::UnitKind::Subject || subject_ids.contains(&unit.id);
-    let units = judge_units(plan, run, source, is_needed);
+    let units = judge_units(evidence, is_needed);
     plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect()
 }
 

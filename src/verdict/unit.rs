@@ -9,6 +9,7 @@ use super::liveness::{UnfinishedWork, WorkState};
 use super::metrics::{self, EventCounters};
 use super::notices::UnitNotice;
 use super::races::{self, Pending};
+use super::run_report::RunEvidence;
 use super::timeline::{Timeline, build_timeline};
 use super::unfired::UnfiredFault;
 use super::validity::EvidenceProblem;
@@ -21,10 +22,10 @@ use crate::checks::state::EventAttribution;
 use crate::checks::{AlwaysOn, Examination, Extent, Finding, FindingResult, format_fault};
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;
-use crate::evidence::source::{HistorySource, LoadError, LoadedHistory};
+use crate::evidence::source::{LoadError, LoadedHistory};
 use crate::names::setting_names::SettingNames;
 use crate::names::{Cause, EventSet};
-use crate::plan::{Plan, Unit, UnitKind};
+use crate::plan::{Unit, UnitKind};
 use crate::spec::FaultSpec;
 
 /// It names no unit, so that reports can group the cells that have this reason.
@@ -92,20 +93,14 @@ pub(super) enum UnitStatus {
 }
 
 impl<'a> JudgedUnit<'a> {
-    pub(super) fn new(
-        plan: &Plan,
-        unit: &'a Unit,
-        run: &RunRecord,
-        source: HistorySource<'_>,
-    ) -> Self {
+    pub(super) fn new(evidence: RunEvidence<'_>, unit: &'a Unit) -> Self {
+        let RunEvidence { run, source, .. } = evidence;
         let Some(loaded) = source.load(&unit.id, can_slice(unit)) else {
             return Self::with_problems(unit, vec![missing_history(unit, run)]);
         };
-        loaded
-            .and_then(|loaded| Self::from_history(plan, unit, run, &loaded, source))
-            .unwrap_or_else(|error| {
-                Self::with_problems(unit, vec![unreadable_history(run, &error.to_string())])
-            })
+        loaded.and_then(|loaded| Self::from_history(evidence, unit, &loaded)).unwrap_or_else(
+            |error| Self::with_problems(unit, vec![unreadable_history(run, &error.to_string())]),
+        )
     }
 
     pub(super) fn with_problems(unit: &'a Unit, problems: Vec<EvidenceProblem>) -> Self {
@@ -130,12 +125,11 @@ impl<'a> JudgedUnit<'a> {
     }
 
     fn from_history(
-        plan: &Plan,
+        evidence: RunEvidence<'_>,
         unit: &'a Unit,
-        run: &RunRecord,
         loaded: &LoadedHistory<'_>,
-        source: HistorySource<'_>,
     ) -> Result<Self, LoadError> {
+        let RunEvidence { plan, run, source } = evidence;
         if let Some(calls) = unit.script() {
             return Ok(script::judge(unit, calls, &run.id, loaded.global()));
         }
@@ -157,7 +151,7 @@ impl<'a> JudgedUnit<'a> {
                 .and_then(|events| UnfiredFault::find(unit, history, events)),
             state: attribution,
             incomplete: chaos::too_few_events(unit, &facts.counters)
-                .or_else(|| skipped_witness(unit, run, source)),
+                .or_else(|| skipped_witness(evidence, unit)),
             ..Self::with_problems(unit, facts.problems)
         };
         judged.add_findings(facts.examinations);
@@ -440,13 +434,9 @@ fn unreadable_history(run: &RunRecord, error: &str) -> EvidenceProblem {
 }
 
 /// Set if the run ended early, before a witness run that this unit needs.
-fn skipped_witness(
-    unit: &Unit,
-    run: &RunRecord,
-    source: HistorySource<'_>,
-) -> Option<EvidenceProblem> {
-    let problem = early_end(run)?;
-    matches!(races::pending(unit, source)?, Pending::Witnesses(_)).then_some(problem)
+fn skipped_witness(evidence: RunEvidence<'_>, unit: &Unit) -> Option<EvidenceProblem> {
+    let problem = early_end(evidence.run)?;
+    matches!(races::pending(unit, evidence.source)?, Pending::Witnesses(_)).then_some(problem)
 }
 
 fn early_end(run: &RunRecord) -> Option<EvidenceProblem> {

@@ -11,7 +11,7 @@ use super::witnesses::awaited_ids;
 use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::plan::{Cell, Plan};
 use crate::run::execute::{NextAction, UnitEndedHook};
-use crate::verdict::{self, RunRecord};
+use crate::verdict::{self, RunEvidence, RunRecord};
 
 /// Watches for the first failed cell of a run.
 #[derive(Debug)]
@@ -123,7 +123,7 @@ impl State {
             for id in awaited_ids(&self.plan, cell, source).unwrap_or_default() {
                 self.waiting_cells.entry(id).or_default().push(cell.id.clone());
             }
-            if verdict::cell_has_failed_from(&self.plan, cell, run, source) {
+            if verdict::cell_has_failed_from(RunEvidence { plan: &self.plan, run, source }, cell) {
                 self.failed_cell = Some(cell.id.clone());
                 return;
             }

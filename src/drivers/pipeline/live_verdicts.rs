@@ -16,7 +16,7 @@ use crate::plan::{Cell, Plan, UnitKind};
 use crate::reports::cell_progress::CellVerdict;
 use crate::reports::service::explanation::live_finding;
 use crate::run::execute::expected_wait_ms;
-use crate::verdict::{self, CellReport, RunRecord};
+use crate::verdict::{self, CellReport, RunEvidence, RunRecord};
 
 pub(super) struct LiveVerdicts {
     out: PathBuf,
@@ -178,6 +178,7 @@ impl LiveVerdicts {
         let source = HistorySource::Disk(&state.histories);
         let mut units = main_units.iter().chain(&controls);
         let is_large = units.any(|id| source.is_large(id));
+        let evidence = RunEvidence { plan, run: &self.run, source };
         if have_ended(&controls) {
             if is_large {
                 return CellStatus::TooLarge;
@@ -186,7 +187,7 @@ impl LiveVerdicts {
             if subject.and_then(|unit| verdict::state::needs_runs_without(unit, source)).is_some() {
                 return CellStatus::Pending;
             }
-            let judge = || verdict::judge_cell(plan, cell, &self.run, source);
+            let judge = || verdict::judge_cell(evidence, cell);
             let mut report = judge();
             if report.outcome == Outcome::Inconclusive {
                 if let Some(ids) = awaited_ids(plan, cell, source) {
@@ -197,9 +198,8 @@ impl LiveVerdicts {
             }
             return CellStatus::Decided(report.outcome, finding_of(&report));
         }
-        if is_main_unit && !is_large && verdict::cell_has_failed_from(plan, cell, &self.run, source)
-        {
-            let report = verdict::judge_cell(plan, cell, &self.run, source);
+        if is_main_unit && !is_large && verdict::cell_has_failed_from(evidence, cell) {
+            let report = verdict::judge_cell(evidence, cell);
             return CellStatus::Decided(Outcome::Fail, finding_of(&report));
         }
         CellStatus::Pending

@@ -30,7 +30,7 @@ use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::session::Executor;
 use crate::run::execute::{NextAction, RunSetup};
 use crate::saved;
-use crate::verdict::{self, CellReport, RunRecord};
+use crate::verdict::{self, CellReport, RunEvidence, RunRecord};
 
 #[derive(Clone)]
 struct StartedUnit {
@@ -158,7 +158,7 @@ impl Session {
         let subject = plan.unit(&cell.subject)?.clone();
         let histories = output_dir::planned_histories(&self.out, &plan);
         let source = HistorySource::Disk(&histories);
-        let report = verdict::judge_cell(&plan, cell, &record, source);
+        let report = verdict::judge_cell(RunEvidence { plan: &plan, run: &record, source }, cell);
         let history = source.load_whole(&subject.id).and_then(Result::ok);
         let history = history.map(|history| history.into_owned());
         record.duration_ms = report.duration_ms;

@@ -15,7 +15,7 @@ use crate::names::identity::{Suffix, UnitId};
 use crate::plan::{Cell, Plan, Unit};
 use crate::run::execute::NextStageHook;
 use crate::verdict::races;
-use crate::verdict::{self, CellReport, RunRecord};
+use crate::verdict::{self, CellReport, RunEvidence, RunRecord};
 
 /// Including the one that precedes every scenario.
 const BURSTS_AFTER_FAILURE: u32 = 4;
@@ -98,6 +98,10 @@ impl FinishedStages {
         Self { plan, count, histories, run: run.clone(), progress: StageProgress::default() }
     }
 
+    fn evidence(&self) -> RunEvidence<'_> {
+        RunEvidence { plan: &self.plan, run: &self.run, source: self.source() }
+    }
+
     pub(super) fn source(&self) -> HistorySource<'_> {
         HistorySource::Disk(&self.histories)
     }
@@ -146,7 +150,7 @@ impl FinishedStages {
     }
 
     pub(crate) fn has_passed(&self, cell: &Cell) -> bool {
-        let report = || verdict::judge_cell(&self.plan, cell, &self.run, self.source());
+        let report = || verdict::judge_cell(self.evidence(), cell);
         self.progress.passed_cells.contains(cell) || report().outcome == Outcome::Pass
     }
 
@@ -157,14 +161,13 @@ impl FinishedStages {
     /// The ids of the cells that have failed.
     pub(crate) fn failed_cells(&self) -> BTreeSet<String> {
         let cells = Vec::from_iter(self.open_cells().cloned());
-        verdict::failed_cells(&self.plan, &cells, &self.run, self.source())
+        verdict::failed_cells(self.evidence(), &cells)
     }
 
     /// The cells that lack only the confirmation of a fault, also in their second attempt.
     pub(crate) fn unconfirmed_cells(&self) -> Vec<&Cell> {
-        let lacks_only_its_fault = |cell: &&Cell| {
-            verdict::repeats::lacks_only_its_fault(&self.plan, cell, &self.run, self.source())
-        };
+        let lacks_only_its_fault =
+            |cell: &&Cell| verdict::repeats::lacks_only_its_fault(self.evidence(), cell);
         let repeated =
             self.plan.cells.iter().filter(|cell| UnitId::parse(&cell.subject).is_second_attempt());
         repeated.filter(lacks_only_its_fault).collect()
@@ -174,7 +177,7 @@ impl FinishedStages {
     pub(crate) fn judge(&self, is_selected: impl Fn(&Cell) -> bool) -> Vec<(Cell, CellReport)> {
         let mut plan = self.plan.clone();
         plan.cells.retain(is_selected);
-        let reports = verdict::judge_trials(&plan, &self.run, self.source());
+        let reports = verdict::judge_trials(RunEvidence { plan: &plan, ..self.evidence() });
         plan.cells.into_iter().zip(reports).collect()
     }
 
@@ -186,7 +189,7 @@ impl FinishedStages {
     }
 
     pub(crate) fn fails_without_faults(&self) -> bool {
-        verdict::fails_without_faults(&self.plan, &self.run, self.source())
+        verdict::fails_without_faults(self.evidence())
     }
 
     /// The unit's `state` check, with what its burst and its witness runs have shown.
@@ -215,7 +218,7 @@ impl FinishedStages {
     /// `None` if there is none. Cells that an earlier call has `reviewed` are not judged again.
     pub(crate) fn repeat_spoiled(&self, reviewed: &[Cell]) -> Option<Plan> {
         let cells = Vec::from_iter(self.open_cells().filter(|cell| !reviewed.contains(cell)));
-        let ids = verdict::repeats::units_to_repeat(&self.plan, &cells, &self.run, self.source());
+        let ids = verdict::repeats::units_to_repeat(self.evidence(), &cells);
         let mut plan = self.plan.clone();
         for unit in self.plan.units.iter().filter(|unit| ids.contains(&unit.id)) {
             plan.units.push(Unit { id: UnitId::parse(&unit.id).second_attempt(), ..unit.clone() });
