@@ -379,7 +379,8 @@ fn history_refs(cell: &Cell, failed: Option<&String>, run: &RunRecord) -> Vec<Hi
     if cell.unsupported.is_some() {
         return Vec::new();
     }
-    let unit_ids = unit_ids(cell);
+    let control_ids = cell.controls.iter().map(|control| &control.unit);
+    let unit_ids = cell.subject_ids().chain(control_ids).cloned().chain(cell.baseline_ids());
     let first_attempts = unit_ids.clone().filter_map(|id| UnitId::parse(&id).first_attempt());
     let unit_ids = failed.cloned().into_iter().chain(unit_ids.filter(|id| Some(id) != failed));
     let references = unit_ids.chain(first_attempts).filter_map(|unit| {
@@ -387,10 +388,4 @@ fn history_refs(cell: &Cell, failed: Option<&String>, run: &RunRecord) -> Vec<Hi
         Some(HistoryRef { unit, path: unit_run.history.clone(), sha256: unit_run.sha256.clone() })
     });
     references.collect()
-}
-
-/// Those of its subjects, controls and baselines, in this order.
-pub(super) fn unit_ids(cell: &Cell) -> impl Iterator<Item = String> + Clone {
-    let control_ids = cell.controls.iter().map(|control| &control.unit);
-    cell.subject_ids().chain(control_ids).cloned().chain(cell.baseline_ids())
 }

@@ -76,7 +76,7 @@ pub(crate) fn applicable_rules(
 /// Includes all fault-free runs, and the other trials of the scenario under `--against`.
 fn deciding_unit_ids(plan: &Plan, cell: &Cell) -> BTreeSet<String> {
     let is_trial = |other: &&Cell| other.trial() != Trial::New && other.name() == cell.name();
-    plan.cells.iter().filter(is_trial).chain([cell]).flat_map(super::cell::unit_ids).collect()
+    plan.cells.iter().filter(is_trial).chain([cell]).flat_map(Cell::unit_ids).collect()
 }
 
 fn corrected_in_revision_6(unit: &Unit, source: HistorySource<'_>) -> Vec<&'static str> {

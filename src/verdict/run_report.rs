@@ -129,7 +129,7 @@ pub(crate) fn fails_without_faults(evidence: RunEvidence<'_>) -> bool {
 /// The report of one cell. Loads only the histories of those units.
 #[cfg(feature = "servers")]
 pub(crate) fn judge_cell(evidence: RunEvidence<'_>, cell: &Cell) -> super::CellReport {
-    let unit_ids = BTreeSet::from_iter(super::cell::unit_ids(cell));
+    let unit_ids = BTreeSet::from_iter(cell.unit_ids());
     let units = judge_units(evidence, |unit| unit_ids.contains(&unit.id));
     cell_report(cell, &units, evidence.run)
 }
