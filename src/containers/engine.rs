@@ -10,7 +10,7 @@ mod volume_holder;
 use std::collections::{BTreeMap, HashMap};
 use std::io::Write;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use bollard::Docker;
@@ -21,6 +21,7 @@ use bollard::query_parameters::{
     LogsOptionsBuilder, RemoveContainerOptionsBuilder, RemoveVolumeOptionsBuilder,
 };
 use futures_util::StreamExt;
+use parking_lot::Mutex;
 use testcontainers::core::{IntoContainerPort, Mount};
 use testcontainers::runners::AsyncRunner;
 use testcontainers::{ContainerAsync, GenericImage, ImageExt};
@@ -357,7 +358,7 @@ impl ServerContainer {
 
     /// Removes the container and its volume, unless the run has `--keep`.
     pub async fn remove(&self) {
-        let container = self.container.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let container = self.container.lock().take();
         let Some(container) = container else { return };
         if self.keep == Keep::Everything {
             // testcontainers removes a container when its handle is dropped.

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::engine::ServerContainer;
 use crate::names::ServerKind;
@@ -34,7 +36,7 @@ impl ServerLogs {
     fn next_path(&self, kind: ServerKind, pin: &str) -> Option<PathBuf> {
         let folder = self.folder.as_ref()?;
         let name = format!("{kind}-{pin}");
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.counts.lock();
         let count = counts.entry(name.clone()).or_insert(0);
         *count += 1;
         let file = if *count == 1 { format!("{name}.log") } else { format!("{name}-{count}.log") };

@@ -2,7 +2,8 @@
 //! those files, or of the service's behaviour, lasts for one round. Other commands have one round.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 static CURRENT: AtomicU64 = AtomicU64::new(0);
 
@@ -31,7 +32,7 @@ impl<T: Default> PerRound<T> {
     }
 
     fn lock_in(&self, round: u64) -> MutexGuard<'_, T> {
-        let mut value = self.value.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut value = self.value.lock();
         if self.round.swap(round, Ordering::SeqCst) != round {
             *value = T::default();
         }

@@ -2,8 +2,9 @@
 
 use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use super::History;
@@ -123,7 +124,7 @@ impl History {
     {
         // The function's type is the key, so it must not be a pointer or capture anything.
         const { assert!(size_of::<F>() == 0) };
-        let lock = || self.index.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        let lock = || self.index.cached.lock();
         let entry = lock().get(&TypeId::of::<F>()).cloned();
         entry.and_then(|value| value.downcast().ok()).unwrap_or_else(|| {
             let built = Arc::new(build(self));

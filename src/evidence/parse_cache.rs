@@ -5,7 +5,8 @@ use std::collections::VecDeque;
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::Mutex;
 
 use super::history::{History, HistoryError};
 use super::limits::checked_file_size;
@@ -46,12 +47,8 @@ impl ParseCache {
         Ok(history)
     }
 
-    fn entries(&self) -> MutexGuard<'_, VecDeque<Entry>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn find(&self, content: &[u8]) -> Option<History> {
-        let mut entries = self.entries();
+        let mut entries = self.0.lock();
         let position = entries.iter().position(|entry| entry.content == content)?;
         let entry = entries.remove(position)?;
         let history = entry.history.clone();
@@ -60,7 +57,7 @@ impl ParseCache {
     }
 
     fn insert(&self, entry: Entry) {
-        let mut entries = self.entries();
+        let mut entries = self.0.lock();
         entries.push_front(entry);
         let mut total_bytes = 0;
         entries.retain(|entry| {

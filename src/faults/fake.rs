@@ -2,10 +2,10 @@
 //! It has no broker: faults that need one are tested on a real one.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use super::target::{
@@ -98,11 +98,11 @@ impl FakeUnit {
 
     /// The calls so far, in order, such as `probe e-1: 0, true`, `kill` and `resume`.
     pub(crate) fn calls(&self) -> Vec<String> {
-        self.calls.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.calls.lock().clone()
     }
 
     pub(crate) fn log_call(&self, call: impl Into<String>) {
-        self.calls.lock().unwrap_or_else(PoisonError::into_inner).push(call.into());
+        self.calls.lock().push(call.into());
     }
 }
 
@@ -277,7 +277,7 @@ impl Probes for FakeUnit {
         when: ProbeTiming,
         handling: &FailpointHit,
     ) -> Result<FaultProbe, EnvError> {
-        let mut probes = self.probes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut probes = self.probes.lock();
         let results = probes.get_mut(&handling.event).expect("probe results for this event");
         let (effects, acked) = *results.front().expect("a probe result");
         if results.len() > 1 {
@@ -351,8 +351,7 @@ impl Progress for FakeUnit {
     }
 
     fn has_received(&self, _process: &Process, event: &str) -> bool {
-        let is_late =
-            self.reported_late.lock().unwrap_or_else(PoisonError::into_inner).remove(event);
+        let is_late = self.reported_late.lock().remove(event);
         if is_late {
             self.log_call(format!("{event} not reported"));
         }

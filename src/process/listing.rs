@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::DirEntryExt;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use super::tag::{tag_of, tag_of_group};
 
@@ -26,7 +27,7 @@ static UNTAGGED: Mutex<BTreeMap<Identity, Untagged>> = Mutex::new(BTreeMap::new(
 
 /// The pid and the tag of each, by ascending pid.
 pub(super) fn tagged_processes() -> Vec<(u32, String)> {
-    let known = || UNTAGGED.lock().unwrap_or_else(PoisonError::into_inner);
+    let known = || UNTAGGED.lock();
     let processes = identities();
     let mut tagged = Vec::new();
     for identity @ (pid, _) in processes.iter().copied() {

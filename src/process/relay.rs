@@ -11,9 +11,10 @@ use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use ring::rand::{SecureRandom, SystemRandom};
 use rustix::io::retry_on_intr;
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
@@ -178,7 +179,7 @@ impl Relay {
     }
 
     fn exchange(&self, request: &str, timeout: Duration) -> io::Result<Response> {
-        let mut stream = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut stream = self.0.lock();
         stream.set_read_timeout(Some(timeout))?;
         match stream.write_all(&encode(request)).and_then(|()| receive(&stream)) {
             Ok(response) if response.has_failed => Err(io::Error::other(response.text)),

@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 use std::ffi::CStr;
 use std::fs;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use nix::unistd::{Pid, getpgid};
+use parking_lot::{Mutex, MutexGuard};
 
 /// The environment variable that holds the tag.
 pub const TAG_VARIABLE: &str = "ACKPROOF_WORKER";
@@ -51,7 +51,7 @@ impl Drop for TaggedGroup {
 }
 
 fn groups() -> MutexGuard<'static, BTreeMap<u32, Group>> {
-    GROUPS.lock().unwrap_or_else(PoisonError::into_inner)
+    GROUPS.lock()
 }
 
 /// The ids of the workers that this runner has started. Some may have exited.

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use super::forwarding::{Connection, PendingReceipt};
 use super::late_delivery::LateRequest;
-use super::lock;
 use super::unit_connections::ConnectionControl;
 #[cfg(feature = "servers")]
 use crate::spec::frame::FrameAction;
@@ -166,7 +165,7 @@ impl Connection<'_> {
             }
             ProxyAction::DeliverLate => {
                 let request = LateRequest::new(control.server(), injection, frame, following);
-                *lock(&self.late_request) = Some(request);
+                *self.late_request.lock() = Some(request);
                 return Err(ErrorKind::ConnectionAborted.into());
             }
             ProxyAction::SqlError(error) => {
@@ -174,7 +173,7 @@ impl Connection<'_> {
                 return self.fail_statement(injection, frame, failing).await;
             }
             ProxyAction::Deny => {
-                let failing = self.parser.as_ref().and_then(|parser| lock(parser).deny(frame));
+                let failing = self.parser.as_ref().and_then(|parser| parser.lock().deny(frame));
                 return self.fail_statement(injection, frame, failing).await;
             }
             ProxyAction::Refuse => return self.refuse(injection, frame).await,
@@ -241,17 +240,17 @@ impl Connection<'_> {
         };
         match refusal {
             Refusal::Response(response) => {
-                let placeholder = lock(parser).replace_kafka_response(response);
+                let placeholder = parser.lock().replace_kafka_response(response);
                 // The client expects no response, so it never learns of the refusal.
                 let Some(placeholder) = placeholder else { return Ok(Some(0)) };
                 self.defer_receipt(request.id, injection, request, 0).await;
                 self.write(Direction::ToServer, &placeholder).await?;
             }
             Refusal::CloseProducer(producer) => {
-                lock(parser).hold_kind(ClosedProducer::REOPEN);
+                parser.lock().hold_kind(ClosedProducer::REOPEN);
                 let notification = producer.notification();
                 let receipt = PendingReceipt::new(injection, request, 0);
-                lock(&self.closed_producers).push((producer, receipt));
+                self.closed_producers.lock().push((producer, receipt));
                 self.write(Direction::ToWorker, &notification).await?;
             }
         }
@@ -266,7 +265,7 @@ impl Connection<'_> {
         request: &Frame,
     ) -> Result<bool> {
         let (rejection, receipt) = {
-            let mut closed = lock(&self.closed_producers);
+            let mut closed = self.closed_producers.lock();
             let Some(index) = closed.iter().position(|(producer, _)| producer.owns(request)) else {
                 return Ok(false);
             };
@@ -279,11 +278,11 @@ impl Connection<'_> {
     }
 
     fn inject_error(&self, request: &Frame, error_name: &str) -> Option<(Effect, ErrorInjection)> {
-        lock(self.parser.as_ref()?).inject_error(request, error_name)
+        self.parser.as_ref()?.lock().inject_error(request, error_name)
     }
 
     fn inject_sql_error(&self, request: &Frame, error: SqlError) -> Option<Vec<u8>> {
-        lock(self.parser.as_ref()?).inject_sql_error(request, error)
+        self.parser.as_ref()?.lock().inject_sql_error(request, error)
     }
 
     /// Reports the injection once the response with this id has been sent to the worker.
@@ -299,6 +298,6 @@ impl Connection<'_> {
     }
 
     fn success_response(&self, request: &Frame) -> Option<Vec<u8>> {
-        lock(self.parser.as_ref()?).fake_success(request)
+        self.parser.as_ref()?.lock().fake_success(request)
     }
 }

@@ -5,9 +5,9 @@ use std::fmt::{Display, Write as _};
 use std::fs::File;
 use std::io::Write as _;
 use std::path::PathBuf;
-use std::sync::Mutex;
 
-use super::lock;
+use parking_lot::Mutex;
+
 use crate::wire::Direction;
 
 /// The environment variable that names the directory for traffic captures.
@@ -44,7 +44,7 @@ impl TrafficCapture {
             let _ = write!(line, "{byte:02x}");
         }
         line.push('\n');
-        let mut file = lock(&self.0);
+        let mut file = self.0.lock();
         if let Err(error) = file.write_all(line.as_bytes()) {
             tracing::warn!(%error, "cannot write part of a traffic capture");
         }

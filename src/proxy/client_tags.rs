@@ -3,12 +3,10 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use parking_lot::Mutex;
 use tokio::net::TcpStream;
-
-use super::lock;
 
 /// The proxy's and the gateway's address of a connection between them.
 pub(crate) type Endpoints = (SocketAddr, SocketAddr);
@@ -32,12 +30,12 @@ impl ClientTags {
             && let Ok(gateway) = upstream.peer_addr()
         {
             let tag = find_tag();
-            lock(&self.tags).insert((proxy, gateway), tag);
+            self.tags.lock().insert((proxy, gateway), tag);
         }
     }
 
     /// The gateway calls it once it has read a byte. `None` if the client has no tag.
     pub(crate) fn take(&self, endpoints: Endpoints) -> Option<String> {
-        lock(&self.tags).remove(&endpoints).flatten()
+        self.tags.lock().remove(&endpoints).flatten()
     }
 }

@@ -7,18 +7,18 @@ use std::collections::BTreeMap;
 use std::future::pending;
 use std::io::{Error, ErrorKind, Result};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncWrite, AsyncWriteExt, copy, sink, split};
 use tokio::sync::Mutex as AsyncMutex;
 
 use super::action::FrameInjection;
 use super::capture::TrafficCapture;
 use super::late_delivery::LateRequest;
-use super::lock;
 use super::login::LoginFilter;
 use super::transport::Transport;
 use super::unit_connections::{ConnectionControl, NetworkCondition, RateLimit};
@@ -108,7 +108,7 @@ pub(super) async fn forward_connection(
             },
             condition = connection.wait_until_broken() => Ok(condition),
         };
-        let late_request = lock(&connection.late_request).take();
+        let late_request = connection.late_request.lock().take();
         (outcome, late_request)
     };
     if let (Some(request), Some(control)) = (late_request, &control) {
@@ -230,7 +230,7 @@ impl<'a> Connection<'a> {
                 }
                 Some(parser) => {
                     locked_writer = None;
-                    let incomplete_frame = lock(parser).take_unforwarded(direction);
+                    let incomplete_frame = parser.lock().take_unforwarded(direction);
                     self.write(direction, &incomplete_frame).await?;
                 }
                 None => self.write(direction, bytes).await?,
@@ -256,7 +256,7 @@ impl<'a> Connection<'a> {
         writer: &mut WriteHalf<'_>,
     ) -> ParsedChunk {
         let Some(control) = self.control else { return ParsedChunk::default() };
-        let mut parser = lock(parser);
+        let mut parser = parser.lock();
         let was_decoding = parser.oversized_frame().is_none();
         let (unwritten, frames) = control.with_event_index(|event_index| {
             let forwardable = parser.feed(direction, bytes);
@@ -302,7 +302,7 @@ impl<'a> Connection<'a> {
                 && let Some(parser) = &self.parser
                 && let Some(response) = control.adapt(frame, meaning).await
             {
-                batch.extend(lock(parser).replace_kafka_response(response).unwrap_or_default());
+                batch.extend(parser.lock().replace_kafka_response(response).unwrap_or_default());
                 continue;
             }
             let Some(injection) = control.injection_for(frame, meaning) else {

@@ -24,9 +24,10 @@ mod unit_connections;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::io::copy_bidirectional_with_sizes;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -173,7 +174,7 @@ impl TcpProxy {
 
     /// Adds a unit that is registered with the proxy of another broker in the same cluster.
     pub fn attach_unit(&self, unit: &Arc<UnitConnections>) {
-        let mut units = lock(&self.shared.units);
+        let mut units = self.shared.units.lock();
         units.retain(|registered| registered.strong_count() > 0);
         units.push(Arc::downgrade(unit));
     }
@@ -188,7 +189,7 @@ impl Drop for TcpProxy {
 impl ProxyState {
     /// For a client that is not a worker, such as a migration.
     fn pending_login(&self, stream: &TcpStream, client: &Client) -> Option<PendingLogin> {
-        let units = lock(&self.units).clone();
+        let units = self.units.lock().clone();
         // The newest comes first, because the previous user of a private server may still exist.
         let mut units = Vec::from_iter(units.iter().rev().filter_map(Weak::upgrade));
         units.retain(|unit| unit.login_hook.get().is_some());
@@ -202,7 +203,7 @@ impl ProxyState {
 
     /// Returns `None` unless the connection comes from a worker or a dependency of a unit.
     fn control_for(&self, worker: &TcpStream, client: &Client) -> Option<ConnectionControl> {
-        let units = lock(&self.units).clone();
+        let units = self.units.lock().clone();
         let units: Vec<Arc<UnitConnections>> = units.iter().filter_map(Weak::upgrade).collect();
         if units.is_empty() {
             return None;
@@ -303,10 +304,6 @@ async fn serve_connection(
     if let Err(error) = outcome {
         tracing::debug!(%error, "a proxied connection closed");
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(all(test, feature = "servers"))]

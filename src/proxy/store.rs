@@ -3,14 +3,14 @@
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tokio::net::TcpStream;
 
 use super::capture::TrafficCapture;
 use super::forwarding::forward_connection;
-use super::lock;
 use super::login::LoginFilter;
 use super::transport::OpenConnection;
 use super::unit_connections::{ConnectionControl, ProxyHooks, StoreHook, UnitConnections};
@@ -46,8 +46,8 @@ impl StoreProxy {
 
     /// The number of connections with an open transaction or an unanswered write.
     pub(crate) fn count_open_work(&self) -> u64 {
-        let parsers = Vec::from_iter(lock(&self.parsers).iter().filter_map(Weak::upgrade));
-        parsers.into_iter().map(|parser| u64::from(lock(&parser).has_open_work())).sum()
+        let parsers = Vec::from_iter(self.parsers.lock().iter().filter_map(Weak::upgrade));
+        parsers.into_iter().map(|parser| u64::from(parser.lock().has_open_work())).sum()
     }
 
     /// Forwards one connection. It gets faults only if its `owner` is a worker of the unit.
@@ -69,7 +69,7 @@ impl StoreProxy {
         let OpenConnection { client, server, dissector } = opened;
         let parser = Arc::new(Mutex::new(ConnectionParser::for_store(dissector)));
         if is_worker {
-            let mut parsers = lock(&self.parsers);
+            let mut parsers = self.parsers.lock();
             parsers.retain(|other| other.strong_count() > 0);
             parsers.push(Arc::downgrade(&parser));
         }

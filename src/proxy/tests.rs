@@ -29,7 +29,7 @@ struct FakeHooks {
 
 impl FakeHooks {
     fn receipts(&self) -> Vec<u32> {
-        lock(&self.receipts).clone()
+        self.receipts.lock().clone()
     }
 }
 
@@ -53,7 +53,7 @@ impl ProxyHooks for Arc<FakeHooks> {
     }
 
     fn struck(&self, _: FrameInjection, _: &Process, _: &Frame, copies: u32) {
-        lock(&self.receipts).push(copies);
+        self.receipts.lock().push(copies);
     }
 }
 

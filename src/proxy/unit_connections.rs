@@ -4,16 +4,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use super::action::FrameInjection;
 use super::adapter::RequestAdapter;
 use super::forwarding::SharedParser;
-use super::lock;
 use super::login::{LoginHook, PendingLogin};
 use crate::env::TrafficCounters;
 use crate::evidence::event::Process;
@@ -210,7 +210,7 @@ impl UnitConnections {
 
     #[cfg(feature = "servers")]
     pub(crate) fn follow_generated_ids(&self, ids: Arc<crate::wire::generated_ids::GeneratedIds>) {
-        lock(&self.event_index).follow(ids);
+        self.event_index.lock().follow(ids);
     }
 
     /// Replaces `strike` of the unit's hooks.
@@ -369,7 +369,7 @@ impl ConnectionControl {
 
     /// Locks the unit's event index while `action` runs.
     pub fn with_event_index<T>(&self, action: impl FnOnce(&mut EventIndex) -> T) -> T {
-        action(&mut lock(&self.unit.event_index))
+        action(&mut self.unit.event_index.lock())
     }
 
     pub fn report_frames(&self, direction: Direction, frames: Vec<FrameSummary>) {

@@ -2,8 +2,10 @@
 //! slow process for one that has finished.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::context::UnitContext;
 use super::start_slots::{StartSlot, StartSlots};
@@ -32,7 +34,7 @@ static START_SLOTS: LazyLock<StartSlots> = LazyLock::new(|| StartSlots::for_core
 pub(super) struct UnitActivity(Mutex<Option<StartSlot>>);
 
 fn start_slot_of(context: &UnitContext) -> MutexGuard<'_, Option<StartSlot>> {
-    context.supervisor().activity.0.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().activity.0.lock()
 }
 
 pub(in crate::run) async fn sample_transactions(context: &UnitContext) {

@@ -122,7 +122,7 @@ impl UnitContext {
         self.lanes.get()
     }
 
-    fn lock_processes(&self) -> MutexGuard<'_, BTreeMap<Process, Arc<LiveWorker>>> {
+    pub(super) fn lock_processes(&self) -> MutexGuard<'_, BTreeMap<Process, Arc<LiveWorker>>> {
         self.live.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

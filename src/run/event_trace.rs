@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::evidence::event::Process;
 use crate::evidence::event::trace::{TracedAction, TracedStep};
@@ -32,10 +33,6 @@ pub(super) fn is_traced(unit: &Unit) -> bool {
 }
 
 impl EventTrace {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Reads the time under the lock, so that the steps of an event stay sorted.
     pub(super) fn push(
         &self,
@@ -44,7 +41,7 @@ impl EventTrace {
         action: &TracedAction,
         events: &[String],
     ) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         let seen_us = now_us();
         // An ACK lists an event twice if it was published twice.
         for event in BTreeSet::from_iter(events) {
@@ -62,12 +59,12 @@ impl EventTrace {
 
     /// Notes that a fault has intercepted a frame, and returns whether that is its first.
     pub(super) fn note_interception(&self, fault: &str) -> bool {
-        self.lock().intercepting_faults.insert(fault.to_owned())
+        self.0.lock().intercepting_faults.insert(fault.to_owned())
     }
 
     /// Removes all steps. Those of one event are in the order of their first frames.
     pub(super) fn take_steps(&self) -> Vec<TracedStep> {
-        mem::take(&mut self.lock().steps_by_event).into_values().flatten().collect()
+        mem::take(&mut self.0.lock().steps_by_event).into_values().flatten().collect()
     }
 }
 

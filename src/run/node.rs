@@ -1,8 +1,10 @@
 //! Runs one node of a server: its container, the proxy in front of it, and the runner's own client.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::servers::custom_image::probe_version;
 use super::servers::{BootSetup, NO_ADDRESSES, broker_kind, interrupted, server_spec};
@@ -195,18 +197,14 @@ impl Node {
         gateway_ports.chain([self.link.port()]).collect()
     }
 
-    fn lock_containers(&self) -> MutexGuard<'_, Vec<Arc<ServerContainer>>> {
-        self.containers.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Every container that the node has had, oldest first.
     pub fn containers(&self) -> Vec<Arc<ServerContainer>> {
-        self.lock_containers().clone()
+        self.containers.lock().clone()
     }
 
     /// The current container. Panics for an existing cluster.
     pub fn container(&self) -> Arc<ServerContainer> {
-        let containers = self.lock_containers();
+        let containers = self.containers.lock();
         Arc::clone(&containers[containers.len() - 1])
     }
 
@@ -224,7 +222,7 @@ impl Node {
         // The task outlives a cancelled unit: without its handle, the container would leak.
         let replacement = tokio::spawn(async move {
             let next = current.start_replacement(&spec, &image, &name, &labels, &settings).await?;
-            containers.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::new(next));
+            containers.lock().push(Arc::new(next));
             drop(replacing);
             Ok(())
         });

@@ -2,8 +2,9 @@
 //! got, and `try` derives its faults from the totals.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use crate::evidence::event::Process;
 use crate::evidence::event::interaction::ObservedInteraction;
@@ -47,34 +48,34 @@ struct Entry {
 }
 
 impl RequestLog {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn note_working(&self, process: &Process) {
-        self.lock().working.insert(process.clone());
+        self.0.lock().working.insert(process.clone());
     }
 
     /// Notes a request or response that can change what a server shows.
     pub(super) fn note_change(&self) {
-        self.lock().last_change = Some(Instant::now());
+        self.0.lock().last_change = Some(Instant::now());
     }
 
     pub(super) fn is_silent(&self) -> bool {
-        self.lock().last_change.is_none_or(|time| time.elapsed() > SILENT_AFTER)
+        self.0.lock().last_change.is_none_or(|time| time.elapsed() > SILENT_AFTER)
     }
 
     pub(super) fn is_working(&self, process: &Process) -> bool {
-        self.lock().working.contains(process)
+        self.0.lock().working.contains(process)
     }
 
     /// Whether a request of the worker has named the event. A delivery does not count.
     pub(super) fn has_worked_on(&self, worker: &str, event: &str) -> bool {
-        self.lock().events_by_worker.get(worker).is_some_and(|events| events.known.contains(event))
+        self.0
+            .lock()
+            .events_by_worker
+            .get(worker)
+            .is_some_and(|events| events.known.contains(event))
     }
 
     pub(super) fn has_durable_request(&self, worker: &str) -> bool {
-        self.lock().entries.iter().any(|(request, entry)| {
+        self.0.lock().entries.iter().any(|(request, entry)| {
             request.worker == worker
                 && request.operation.is_durable()
                 && entry.observed.requests > 0
@@ -82,15 +83,15 @@ impl RequestLog {
     }
 
     pub(super) fn has_any_event(&self) -> bool {
-        self.lock().events_by_worker.values().any(|events| !events.known.is_empty())
+        self.0.lock().events_by_worker.values().any(|events| !events.known.is_empty())
     }
 
     pub(super) fn has_acknowledged(&self, worker: &str, event: &str) -> bool {
-        self.lock().acknowledged.contains(&(worker.to_owned(), event.to_owned()))
+        self.0.lock().acknowledged.contains(&(worker.to_owned(), event.to_owned()))
     }
 
     pub(super) fn note_known(&self, interaction: &Interaction) {
-        let entries = &mut self.lock().entries;
+        let entries = &mut self.0.lock().entries;
         if entries.len() < MAX_INTERACTIONS {
             entries.entry(interaction.clone()).or_insert_with_key(Entry::new);
         }
@@ -104,7 +105,7 @@ impl RequestLog {
         events: &[String],
         now_us: u64,
     ) {
-        let state = &mut *self.lock();
+        let state = &mut *self.0.lock();
         let sequence = state.events_by_worker.entry(interaction.worker.clone()).or_default();
         for event in events.iter().filter(|_| interaction.operation != Operation::Deliver) {
             if sequence.ordered.len() < MAX_EVENTS && sequence.known.insert(event.clone()) {
@@ -127,13 +128,13 @@ impl RequestLog {
     }
 
     pub(super) fn count_after_rejoin(&self, interaction: &Interaction) {
-        if let Some(entry) = self.lock().entries.get_mut(interaction) {
+        if let Some(entry) = self.0.lock().entries.get_mut(interaction) {
             entry.observed.after_rejoin = entry.observed.after_rejoin.saturating_add(1);
         }
     }
 
     pub(super) fn take_interactions(&self) -> Vec<ObservedInteraction> {
-        let entries = std::mem::take(&mut self.lock().entries);
+        let entries = std::mem::take(&mut self.0.lock().entries);
         let is_distinct = |observed: &&ObservedInteraction| {
             if observed.has_ids || !observed.interaction.is_claim() {
                 return true;

@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 use super::context::UnitContext;
 use super::event_trace::is_traced;
@@ -36,12 +37,8 @@ struct State {
 }
 
 impl RequestTrace {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn push(&self, now_us: u64, process: &Process, target: RequestTarget, events: &[&String]) {
-        let state = &mut *self.lock();
+        let state = &mut *self.0.lock();
         let key = (process.clone(), target);
         if state.requests.len() == MAX_REQUESTS && !state.requests.contains_key(&key) {
             return;
@@ -68,7 +65,7 @@ impl RequestTrace {
     }
 
     fn take_requests(&self) -> Vec<TracedRequest> {
-        mem::take(&mut self.lock().requests).into_values().collect()
+        mem::take(&mut self.0.lock().requests).into_values().collect()
     }
 }
 

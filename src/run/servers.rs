@@ -12,7 +12,7 @@ pub(super) mod seeds;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::{join_all, try_join_all};
@@ -80,11 +80,11 @@ pub type Lease = (ServerKey, LeaseKind);
 /// All servers of a run. Each boots once, and the units that need it wait for it.
 #[derive(Clone)]
 pub struct ServerPool {
-    boots: Arc<std::sync::Mutex<changes::Boots>>,
+    boots: Arc<parking_lot::Mutex<changes::Boots>>,
     /// Servers for a single unit, which boot when that unit needs them.
-    dedicated: Arc<std::sync::Mutex<Vec<BootTask>>>,
+    dedicated: Arc<parking_lot::Mutex<Vec<BootTask>>>,
     /// Further copies of shared servers, by number. Each boots when its first unit needs it.
-    copies: Arc<std::sync::Mutex<BTreeMap<private_copies::CopyId, BootTask>>>,
+    copies: Arc<parking_lot::Mutex<BTreeMap<private_copies::CopyId, BootTask>>>,
     /// Admits one unit with dedicated servers per core, which a server needs to start in time.
     dedicated_slots: Arc<Semaphore>,
     private_copies: private_copies::Locks,
@@ -203,7 +203,7 @@ impl ServerPool {
     }
 
     fn boot_dedicated(&self, key: &ServerKey) -> BootTask {
-        let mut dedicated = self.dedicated.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut dedicated = self.dedicated.lock();
         let task = self.launcher.spawn(key.clone(), format!("own-{}", dedicated.len()));
         dedicated.push(task.clone());
         task
@@ -212,8 +212,8 @@ impl ServerPool {
     /// Waits until all boots have ended, and returns the servers that became ready.
     pub async fn booted_servers(&self) -> Vec<Arc<Server>> {
         let mut servers = Vec::new();
-        let dedicated = self.dedicated.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let copies = self.copies.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let dedicated = self.dedicated.lock().clone();
+        let copies = self.copies.lock().clone();
         let reusable = self.boots().tasks.clone();
         for task in reusable.values().chain(&dedicated).chain(copies.values()) {
             if let Ok(server) = task.wait().await {

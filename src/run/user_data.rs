@@ -1,8 +1,9 @@
 //! Keeps a service's rows and messages out of its history, except for what judging needs.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{LazyLock, PoisonError, RwLock};
+use std::sync::LazyLock;
 
+use parking_lot::RwLock;
 use serde_json::Value;
 
 use super::context::UnitContext;
@@ -104,7 +105,7 @@ pub(super) fn learn_from_burst(
     references: [&History; 2],
 ) -> Option<StateSpec> {
     let spec = unit.state_check()?;
-    let fault_free = KEPT_ORIGINALS.read().unwrap_or_else(PoisonError::into_inner);
+    let fault_free = KEPT_ORIGINALS.read();
     let originals = [originals, &*fault_free];
     let end_ms = now_ms();
     let disclosure =
@@ -122,7 +123,7 @@ pub(super) fn record_tables(context: &UnitContext, mut tables: Vec<Table>, start
         && let Some(spec) = learned_spec(context)
         && let [first, second] = likely_references(context, &tables).as_slice()
     {
-        let fault_free = KEPT_ORIGINALS.read().unwrap_or_else(PoisonError::into_inner);
+        let fault_free = KEPT_ORIGINALS.read();
         let disclosure = Disclosure {
             spec: &spec,
             references: [first, second],
@@ -149,7 +150,7 @@ pub(super) fn record_tables(context: &UnitContext, mut tables: Vec<Table>, start
 }
 
 fn keep(originals: Originals) {
-    KEPT_ORIGINALS.write().unwrap_or_else(PoisonError::into_inner).extend(originals);
+    KEPT_ORIGINALS.write().extend(originals);
 }
 
 /// Conceals the tables of a checkpoint. A later witness run may have to disclose some values.
@@ -158,7 +159,7 @@ pub(super) fn conceal_for_later_runs(unit: &Unit, tables: &mut [Table]) {
 }
 
 pub(super) fn disclose_digests(digests: &BTreeSet<String>) -> BTreeMap<String, String> {
-    let originals = KEPT_ORIGINALS.read().unwrap_or_else(PoisonError::into_inner);
+    let originals = KEPT_ORIGINALS.read();
     digests
         .iter()
         .filter_map(|digest| Some((digest.clone(), originals.get(digest)?.show())))

@@ -10,9 +10,10 @@ use std::collections::{BTreeSet, VecDeque};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rustix::process::Signal;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
@@ -281,7 +282,7 @@ impl LiveWorker {
 
     /// The last lines of its stderr and, for an unmodified service, of its stdout.
     pub fn log_tail(&self) -> String {
-        let tail = self.tail.lines.lock().unwrap_or_else(PoisonError::into_inner);
+        let tail = self.tail.lines.lock();
         tail.iter().cloned().collect::<Vec<_>>().join("\n")
     }
 
@@ -413,7 +414,7 @@ fn copy_log(pipe: impl Read, mut log: LogFile, tail: &LogTail) {
         // A full disk must not stop the worker. Writing the history will report it.
         let _ = log.append(bytes);
         let shortened = shorten(redacted.trim_end());
-        let mut tail = tail.lines.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tail = tail.lines.lock();
         tail.push_back(shortened);
         if tail.len() > TAIL_LINES {
             tail.pop_front();

@@ -4,10 +4,11 @@
 use std::collections::HashMap;
 use std::io::{Error, Result};
 use std::net::Ipv4Addr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::io::{AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -84,7 +85,7 @@ impl Gateway {
 
     /// The local port of a route, which is opened on first use.
     pub(crate) fn port(self: &Arc<Self>, route: Route) -> Result<u16> {
-        let mut routes = locked(&self.routes);
+        let mut routes = self.routes.lock();
         if let Some(port) = routes.ports.get(&route) {
             return Ok(*port);
         }
@@ -123,7 +124,7 @@ impl Gateway {
 
     /// Applies a unit's faults to its connections to every broker.
     pub(crate) fn register_unit(&self, connections: &Arc<UnitConnections>) {
-        let mut routes = locked(&self.routes);
+        let mut routes = self.routes.lock();
         routes.units.retain(|unit| unit.strong_count() > 0);
         routes.units.push(Arc::downgrade(connections));
         for proxy in &routes.proxies {
@@ -132,7 +133,7 @@ impl Gateway {
     }
 
     pub(crate) fn proxy_ports(&self) -> Vec<u16> {
-        locked(&self.routes).proxies.iter().map(TcpProxy::port).collect()
+        self.routes.lock().proxies.iter().map(TcpProxy::port).collect()
     }
 
     /// Waits for the next connection that the gateway cannot establish, translate or allow.
@@ -144,8 +145,8 @@ impl Gateway {
     }
 
     pub(super) fn close(&self) {
-        *locked(&self.listeners) = None;
-        *locked(&self.routes) = Routes::default();
+        *self.listeners.lock() = None;
+        *self.routes.lock() = Routes::default();
     }
 
     fn bind(&self) -> Result<TcpListener> {
@@ -158,7 +159,7 @@ impl Gateway {
     fn listen(self: &Arc<Self>, route: Route) -> Result<u16> {
         let listener = self.bind()?;
         let port = listener.local_addr()?.port();
-        let mut listeners = locked(&self.listeners);
+        let mut listeners = self.listeners.lock();
         let listeners = listeners.as_mut().ok_or_else(|| Error::other("the gateway is closed"))?;
         listeners.spawn(Arc::clone(self).accept(listener, route));
         Ok(port)
@@ -256,8 +257,4 @@ async fn relay(
         () = requests => Ok(()),
         result = responses => result,
     }
-}
-
-pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

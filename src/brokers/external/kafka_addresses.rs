@@ -3,7 +3,6 @@
 
 use std::collections::VecDeque;
 use std::io::{Error, Result};
-use std::sync::Mutex;
 
 use bytes::{Buf, Bytes};
 use kafka_protocol::ResponseError;
@@ -13,8 +12,8 @@ use kafka_protocol::messages::{
     ShareFetchResponse,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, StrBytes};
+use parking_lot::Mutex;
 
-use super::gateway::locked;
 use super::kafka::{decode_response, encode_frame};
 use super::transport::Address;
 
@@ -36,7 +35,7 @@ pub(super) struct PendingRequests(Mutex<VecDeque<(i16, i16, i32)>>);
 impl PendingRequests {
     pub(super) fn record(&self, mut frame: &[u8]) {
         if frame.len() >= 8 {
-            locked(&self.0).push_back((frame.get_i16(), frame.get_i16(), frame.get_i32()));
+            self.0.lock().push_back((frame.get_i16(), frame.get_i16(), frame.get_i32()));
         }
     }
 
@@ -46,7 +45,7 @@ impl PendingRequests {
         local_port: &impl Fn(Address) -> Result<u16>,
     ) -> Result<Bytes> {
         // Responses come in order, but a request with `acks=0` gets none.
-        let (key, version, _) = std::iter::from_fn(|| locked(&self.0).pop_front())
+        let (key, version, _) = std::iter::from_fn(|| self.0.lock().pop_front())
             .find(|(.., id)| frame.starts_with(&id.to_be_bytes()))
             .ok_or_else(|| Error::other("a Kafka response matches no request"))?;
         match ApiKey::try_from(key) {

@@ -3,13 +3,11 @@
 use std::io::{Error, Result};
 use std::num::NonZeroU32;
 use std::ops::RangeInclusive;
-use std::sync::Mutex;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use parking_lot::Mutex;
 use ring::{digest, hmac, pbkdf2};
-
-use super::gateway::locked;
 
 /// Fewer iterations would weaken the proof, and more would stall the runner.
 const ITERATIONS: RangeInclusive<u32> = 4096..=1_000_000;
@@ -84,7 +82,7 @@ impl Scram {
     }
 
     fn salted_password(&self, password: &str, salt: Salt, cache: &KeyCache) -> hmac::Key {
-        let mut cache = locked(cache);
+        let mut cache = cache.lock();
         if let Some((_, key)) = cache.as_ref().filter(|(cached_salt, _)| *cached_salt == salt) {
             return key.clone();
         }

@@ -2,8 +2,9 @@
 //! librdkafka can stay disconnected for good after its only broker has restarted.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rdkafka::admin::AdminClient;
 use rdkafka::error::KafkaError;
 
@@ -29,12 +30,8 @@ impl ClientCache {
         Self { bootstrap: bootstrap.to_owned(), open: Mutex::default() }
     }
 
-    fn lock(&self) -> MutexGuard<'_, OpenClients> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn admin(&self) -> Result<Arc<AdminClient<TracingContext>>, BrokerError> {
-        let mut open = self.lock();
+        let mut open = self.open.lock();
         if let Some(admin) = &open.admin {
             return Ok(Arc::clone(admin));
         }
@@ -45,7 +42,7 @@ impl ClientCache {
     }
 
     fn consumer(&self, group: &str) -> Result<Arc<ObserverConsumer>, KafkaError> {
-        let mut open = self.lock();
+        let mut open = self.open.lock();
         if let Some(consumer) = open.consumers_by_group.get(group) {
             return Ok(Arc::clone(consumer));
         }
@@ -83,11 +80,11 @@ impl ClientCache {
 
     /// Calls in progress keep their clients.
     pub(super) fn reset(&self) {
-        close(std::mem::take(&mut *self.lock()));
+        close(std::mem::take(&mut *self.open.lock()));
     }
 
     pub(super) fn forget(&self, groups: &[&str]) {
-        let mut open = self.lock();
+        let mut open = self.open.lock();
         let consumers: Vec<_> =
             groups.iter().filter_map(|group| open.consumers_by_group.remove(*group)).collect();
         close(consumers);

@@ -23,10 +23,10 @@ mod topics;
 pub(crate) mod version;
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use rdkafka::admin::{AdminOptions, ResourceSpecifier};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
@@ -82,13 +82,9 @@ impl KafkaObserver {
         }
     }
 
-    fn lock_tail_counts(&self) -> MutexGuard<'_, TailCounts> {
-        self.tail_counts.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn forget_groups(&self, groups: &[&str]) {
         self.clients.forget(groups);
-        self.lock_tail_counts().retain(|(group, _), _| !groups.contains(&group.as_str()));
+        self.tail_counts.lock().retain(|(group, _), _| !groups.contains(&group.as_str()));
     }
 
     /// Counts the messages in these offset ranges, without transaction markers and aborted records.
@@ -99,7 +95,7 @@ impl KafkaObserver {
         tail: OffsetRanges,
     ) -> Result<u64, BrokerError> {
         let key = (group.to_owned(), topic.to_owned());
-        let cached = self.lock_tail_counts().get(&key).cloned();
+        let cached = self.tail_counts.lock().get(&key).cloned();
         if let Some((cached_tail, count)) = cached
             && cached_tail == tail
         {
@@ -110,7 +106,7 @@ impl KafkaObserver {
             count += part.iter().filter(|entry| !entry.aborted).count() as u64;
         };
         self.read_records(TopicRole::Source, topic, tail.clone(), &mut counter).await?;
-        self.lock_tail_counts().insert(key, (tail, count));
+        self.tail_counts.lock().insert(key, (tail, count));
         Ok(count)
     }
 

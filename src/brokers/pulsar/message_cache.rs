@@ -2,7 +2,8 @@
 //! costs an admin request, although it never changes.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::brokers::StoredMessage;
 use crate::evidence::cursor::EntryId;
@@ -20,13 +21,9 @@ struct CachedLog {
 pub(super) struct MessageCache(Mutex<BTreeMap<String, CachedLog>>);
 
 impl MessageCache {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, CachedLog>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The first entries of a partition that now lists `ids`. Empty if it has lost any.
     pub(super) fn take(&self, partition: &str, ids: &[EntryId]) -> Entries {
-        let cached = self.lock().remove(partition);
+        let cached = self.0.lock().remove(partition);
         cached.filter(|log| ids.starts_with(&log.ids)).map(|log| log.entries).unwrap_or_default()
     }
 
@@ -34,17 +31,17 @@ impl MessageCache {
     /// depends on other entries, so such a log is always read whole.
     pub(super) fn insert(&self, partition: String, ids: Vec<EntryId>, entries: Entries) {
         if entries.len() == ids.len() && !entries.iter().any(Vec::is_empty) {
-            self.lock().insert(partition, CachedLog { ids, entries });
+            self.0.lock().insert(partition, CachedLog { ids, entries });
         }
     }
 
     pub(super) fn forget_namespace(&self, namespace: &str) {
         let prefix = format!("{namespace}/");
-        self.lock().retain(|partition, _| !partition.starts_with(&prefix));
+        self.0.lock().retain(|partition, _| !partition.starts_with(&prefix));
     }
 
     pub(super) fn clear(&self) {
-        self.lock().clear();
+        self.0.lock().clear();
     }
 }
 

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tokio::sync::{OnceCell, RwLock};
 use tokio::task::JoinHandle;
 
@@ -71,7 +72,7 @@ impl SandboxPool {
         let start_relays = || async { Relays::start(relay_owner).await.map(Arc::new) };
         let relays = self.relays.get_or_init(start_relays).await.clone()?;
         let network = InternalNetwork { anchors: new_owner(), unit: new_owner() };
-        self.state().networks.push(network.clone());
+        self.state.lock().networks.push(network.clone());
         let copies = self.copies_for(&layout, stack, images);
         let created = Sandbox::create(layout, network.clone(), relays, copies).await;
         if created.is_err() {
@@ -83,14 +84,14 @@ impl SandboxPool {
     pub(crate) fn give_back(self: &Arc<Self>, sandbox: Arc<Sandbox>) {
         let layout = sandbox.layout.clone();
         let clean_up = tokio::spawn(Arc::clone(self).clean(sandbox));
-        self.state().returned.push(Returned { layout, clean_up });
+        self.state.lock().returned.push(Returned { layout, clean_up });
     }
 
     /// Removes every container, volume and network. No unit may be running.
     pub(crate) async fn shut_down(&self) {
         self.is_closing.store(true, Ordering::SeqCst);
         let _no_clean_up = self.clean_ups.write().await;
-        let State { networks, .. } = std::mem::take(&mut *self.state());
+        let State { networks, .. } = std::mem::take(&mut *self.state.lock());
         join_all(networks.into_iter().map(InternalNetwork::remove)).await;
         if let Some(owner) = self.relay_owner.get() {
             owner.remove_objects().await;
@@ -113,7 +114,7 @@ impl SandboxPool {
 
     /// A sandbox to reuse, or else one of another layout that must make room for a new one.
     fn next_returned(&self, layout: &Layout) -> Option<Returned> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let returned = &mut state.returned;
         let fitting: Vec<usize> =
             (0..returned.len()).filter(|index| returned[*index].layout == *layout).collect();
@@ -127,13 +128,9 @@ impl SandboxPool {
     }
 
     fn copies_for(&self, layout: &Layout, stack: &Stack, images: &Images) -> Arc<Copies> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let folder = format!("originals-{}", state.copies.len());
         let entry = state.copies.entry(layout.clone());
         Arc::clone(entry.or_insert_with(|| Arc::new(Copies::of(stack, images, folder))))
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -2,9 +2,9 @@
 //! volume, as an upgrade or a rollback does.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 
 use bollard::query_parameters::RenameContainerOptionsBuilder;
+use parking_lot::Mutex;
 use testcontainers::runners::AsyncRunner;
 
 use super::{ServerContainer, container_request};

@@ -2,10 +2,10 @@
 //! Such a volume is a tmpfs, which Docker empties when its last container stops.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
 use bollard::errors::Error;
 use bollard::models::{ContainerCreateBody, HostConfig};
+use parking_lot::Mutex;
 
 use super::DockerEngine;
 
@@ -45,7 +45,7 @@ impl VolumeHolder {
 
     /// Removes the container. The data is lost as soon as the server is stopped too.
     pub(super) async fn release(&self, engine: &DockerEngine) {
-        let id = self.container_id.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let id = self.container_id.lock().take();
         let Some(id) = id else { return };
         engine.remove_container_or_warn(&id).await;
     }

@@ -8,8 +8,10 @@ pub(crate) mod suite;
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use self::rounds::{FailedSeed, Violation};
 use self::shrink::Case;
@@ -97,16 +99,14 @@ impl ChaosTest {
         let observed = Arc::clone(&stages);
         let run = pipeline
             .with_service_facts(move || {
-                let stages = observed.lock().unwrap_or_else(PoisonError::into_inner);
+                let stages = observed.lock();
                 ServiceFacts { discovered: stages.discovery.summary(), ..facts }
             })
-            .with_stages("cannot plan the seeds", move |finished| {
-                shared.lock().unwrap_or_else(PoisonError::into_inner).plan_next(finished)
-            })
+            .with_stages("cannot plan the seeds", move |finished| shared.lock().plan_next(finished))
             .run()
             .await?;
 
-        let stages = stages.lock().unwrap_or_else(PoisonError::into_inner);
+        let stages = stages.lock();
         self.suite = stages.test.suite.clone();
         Ok(ChaosResults { plan: stages.plan.clone(), run })
     }

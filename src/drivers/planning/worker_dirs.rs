@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::env::checkout::{self, embedded};
 use crate::env::settings;
@@ -87,7 +88,7 @@ pub fn manifest_paths(dir: &Path) -> Vec<PathBuf> {
 pub(crate) fn load_manifest(path: &Path) -> Result<WorkerManifest, Vec<Problem>> {
     static BY_TEXT: Mutex<BTreeMap<String, WorkerManifest>> = Mutex::new(BTreeMap::new());
     let Ok(text) = read_text(path, "") else { return manifest::load(path) };
-    let mut by_text = BY_TEXT.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut by_text = BY_TEXT.lock();
     if let Some(parsed) = by_text.get(&text) {
         return Ok(parsed.clone());
     }

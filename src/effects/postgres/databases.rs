@@ -6,8 +6,8 @@
 //! is unique to the unit, so that units with hard-coded names can share a server.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use sqlx::AssertSqlSafe;
 
 use super::services::EffectTables;
@@ -59,7 +59,7 @@ pub(crate) enum Client {
 
 impl UnitDatabase {
     fn known(&self) -> MutexGuard<'_, Known> {
-        self.discovered.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.discovered.known.lock()
     }
 
     /// In the order of their discovery.

@@ -1,8 +1,8 @@
 //! Sets up the database of unmodified services: its owner role, schema, logins and audit triggers.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::json;
 use sqlx::postgres::{PgDatabaseError, PgErrorPosition, PgPoolOptions};
@@ -346,7 +346,7 @@ impl UnitDatabase {
 /// Warns once, though every unit runs the script. The server's message could quote private rows.
 fn warn_of_failed_script(file: &str, line: usize) {
     static REPORTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    let mut reported = REPORTED.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut reported = REPORTED.lock();
     if reported.insert(file.to_owned()) {
         tracing::warn!("{file:?} fails at line {line}, and is left out: correct or remove it");
     }

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::{OnceLock, PoisonError, RwLock};
+use std::sync::OnceLock;
 
+use parking_lot::RwLock;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use regex::Regex;
 
@@ -36,8 +37,8 @@ pub(crate) fn register(value: &str) {
     let decoded = percent_decode_str(value).decode_utf8_lossy();
     // Logs are redacted line by line, so each line of a PEM key must be known.
     let lines = value.lines().filter(|line| detect::is_distinctive(line));
-    let identifiers = IDENTIFIERS.read().unwrap_or_else(PoisonError::into_inner);
-    let mut values = VALUES.write().unwrap_or_else(PoisonError::into_inner);
+    let identifiers = IDENTIFIERS.read();
+    let mut values = VALUES.write();
     for form in lines.chain([value, &*decoded]).map(str::trim) {
         if form.len() < MIN_BYTES
             || values.contains_key(form)
@@ -66,16 +67,16 @@ pub(super) fn register_setting(name: &str, value: &str) {
 
 /// Stops searching for values that are part of these names, which link a plan to its files.
 pub(crate) fn protect_identifiers(names: impl Iterator<Item = String>) {
-    let mut identifiers = IDENTIFIERS.write().unwrap_or_else(PoisonError::into_inner);
+    let mut identifiers = IDENTIFIERS.write();
     identifiers.extend(names);
-    let mut values = VALUES.write().unwrap_or_else(PoisonError::into_inner);
+    let mut values = VALUES.write();
     values.retain(|value, _| !identifiers.iter().any(|id| id.contains(value.as_str())));
 }
 
 /// Stops searching for a password that is also a name, such as `orders`. Reports need the word, and
 /// its absence from them would reveal the password.
 pub(crate) fn protect_plain_name(name: &str) {
-    let is_new = !IDENTIFIERS.read().unwrap_or_else(PoisonError::into_inner).contains(name);
+    let is_new = !IDENTIFIERS.read().contains(name);
     if is_new && !detect::is_distinctive(name) {
         protect_identifiers(std::iter::once(name.to_owned()));
     }
@@ -83,7 +84,7 @@ pub(crate) fn protect_plain_name(name: &str) {
 
 /// A quick test that is true for every string with a known value.
 pub(super) fn has_hint(text: &str) -> bool {
-    let values = VALUES.read().unwrap_or_else(PoisonError::into_inner);
+    let values = VALUES.read();
     values.values().any(|matcher| text.contains(&matcher.anchor))
 }
 
@@ -93,7 +94,7 @@ pub(super) fn find(text: &str, scope: Scope) -> Vec<Range<usize>> {
         !text[..range.start].ends_with(char::is_alphanumeric)
             && !text[range.end..].starts_with(char::is_alphanumeric)
     };
-    let values = VALUES.read().unwrap_or_else(PoisonError::into_inner);
+    let values = VALUES.read();
     let mut occurrences = Vec::new();
     for (value, matcher) in values.iter() {
         let is_in_scope = scope == Scope::All || matcher.is_distinctive;

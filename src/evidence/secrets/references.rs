@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::known::{self, Scope};
 use super::{detect, merge_ranges, register};
@@ -23,7 +24,7 @@ fn variables() -> MutexGuard<'static, Variables> {
         literals: BTreeMap::new(),
         reserved: BTreeSet::new(),
     });
-    VARIABLES.lock().unwrap_or_else(PoisonError::into_inner)
+    VARIABLES.lock()
 }
 
 /// Keeps an inherited variable for `resolve_references`, and redacts its secrets.

@@ -7,9 +7,10 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
-use std::sync::{LazyLock, OnceLock, PoisonError, RwLock};
+use std::sync::{LazyLock, OnceLock};
 
 use aho_corasick::AhoCorasick;
+use parking_lot::RwLock;
 use percent_encoding::percent_decode_str;
 use regex::Regex;
 
@@ -61,18 +62,14 @@ struct PrivateValues {
 fn add(list: &RwLock<PrivateValues>, value: &str) {
     let value = value.trim();
     if detect::is_distinctive(value) || value.len() >= LONG_BYTES {
-        let mut list = list.write().unwrap_or_else(PoisonError::into_inner);
+        let mut list = list.write();
         let has_room = list.bytes + value.len() <= MAX_SEARCHED_BYTES;
         if has_room && list.values.insert(value.to_owned()) {
             list.bytes += value.len();
             list.search = OnceLock::new();
         }
     } else {
-        registered()
-            .plain
-            .write()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(value.to_lowercase());
+        registered().plain.write().insert(value.to_lowercase());
     }
 }
 
@@ -85,12 +82,12 @@ fn add_distinctive<'a>(list: &RwLock<PrivateValues>, parts: impl IntoIterator<It
 
 /// Whether a word in lower case is a value from a variable or a sample, however ordinary.
 pub(crate) fn is_user_word(word: &str) -> bool {
-    let is_plain = registered().plain.read().unwrap_or_else(PoisonError::into_inner).contains(word);
+    let is_plain = registered().plain.read().contains(word);
     is_plain || redact_log(word) != word
 }
 
 fn find(list: &RwLock<PrivateValues>, text: &str) -> Vec<Range<usize>> {
-    let list = list.read().unwrap_or_else(PoisonError::into_inner);
+    let list = list.read();
     if list.values.is_empty() {
         return Vec::new();
     }

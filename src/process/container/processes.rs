@@ -6,11 +6,12 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::{fs, io};
 
 use bollard::Docker;
 use bollard::query_parameters::KillContainerOptionsBuilder;
+use parking_lot::{Mutex, MutexGuard};
 use rustix::process::Signal;
 use tokio::runtime::Handle;
 
@@ -55,7 +56,7 @@ pub(in crate::process) struct Member {
 pub(in crate::process) struct Registration(pub Arc<Container>);
 
 fn running() -> MutexGuard<'static, BTreeMap<u32, Arc<Container>>> {
-    RUNNING.lock().unwrap_or_else(PoisonError::into_inner)
+    RUNNING.lock()
 }
 
 /// Numbers take turns, so that the id of an exited process is not soon that of another.

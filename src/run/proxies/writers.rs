@@ -2,7 +2,8 @@
 //! share a login apart, and does not know the ids that an API has generated.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::evidence::event::{CommittedWrite, Process};
 use crate::names::interaction::Operation;
@@ -40,17 +41,13 @@ impl CommitRequest {
 }
 
 impl Writers {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn note_login(&self, now_us: u64, process: &Process, backend_pid: i32) {
-        self.lock().clients.insert((backend_pid, now_us), process.clone());
+        self.0.lock().clients.insert((backend_pid, now_us), process.clone());
     }
 
     pub(super) fn note_commits(&self, now_us: u64, process: &Process, meaning: &Meaning) {
         for request in meaning.operations.iter().filter(|one| one.side == Side::Request) {
-            let commits = &mut self.lock().commits;
+            let commits = &mut self.0.lock().commits;
             if request.operation == Operation::Commit && commits.len() < MAX_COMMITS {
                 commits.push(CommitRequest {
                     process: process.clone(),
@@ -68,7 +65,7 @@ impl Writers {
         mut write: CommittedWrite,
         backend_pid: i32,
     ) -> Vec<CommittedWrite> {
-        let state = self.lock();
+        let state = self.0.lock();
         let mut logins = state.clients.range((backend_pid, 0)..=(backend_pid, write.committed_us));
         write.process = write.process.or_else(|| Some(logins.next_back()?.1.clone()));
         if !write.event.is_empty() || state.commits.len() == MAX_COMMITS {

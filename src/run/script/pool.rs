@@ -2,10 +2,11 @@
 //! because starting a JVM costs more than a script does.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 use tokio::sync::{Mutex as AsyncMutex, Semaphore, watch};
 
@@ -78,7 +79,7 @@ impl WorkerPool {
     }
 
     fn take_idle(&self, key: &WorkerKey) -> Option<CallWorker> {
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = self.idle.lock();
         // A worker with no client open has nothing to say, unless it has exited.
         idle.retain_mut(|worker| worker.process.messages.get_mut().is_empty());
         // The latest one is likeliest to have its code compiled and cached.
@@ -87,7 +88,7 @@ impl WorkerPool {
     }
 
     pub(super) fn put_back(&self, worker: CallWorker) {
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = self.idle.lock();
         idle.push(worker);
         if idle.len() > MAX_IDLE_PER_CPU * cpu_count() {
             idle.remove(0);
@@ -96,7 +97,7 @@ impl WorkerPool {
 
     /// Kills the other idle workers.
     pub(in crate::run) fn retain(&self, keep: impl Fn(&WorkerKey) -> bool) {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner).retain(|worker| keep(&worker.key));
+        self.idle.lock().retain(|worker| keep(&worker.key));
     }
 
     /// Kills the idle workers, and waits until every worker's process tree is gone.

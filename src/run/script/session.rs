@@ -1,9 +1,9 @@
 //! The conversation with a script's worker: sends calls and waits for their results. The steps,
 //! `replies` and `watchdog` run concurrently on one task, and share the session's state.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Mutex as AsyncMutex, Notify};
 
 use super::ScriptUnit;
@@ -109,7 +109,7 @@ impl<'a> Session<'a> {
 
     /// Most methods lock it too, so drop the guard before calling one.
     pub(super) fn state(self) -> MutexGuard<'a, State> {
-        self.shared.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shared.state.lock()
     }
 
     pub(super) fn is_worker_reusable(self) -> bool {

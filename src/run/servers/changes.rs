@@ -1,7 +1,8 @@
 //! Adds servers to a running pool and removes them, for a run whose units are not known in advance.
 
 use std::collections::BTreeMap;
-use std::sync::{MutexGuard, PoisonError};
+
+use parking_lot::MutexGuard;
 
 use super::broker_session::boot_key;
 use super::{BootTask, Lease, ServerPool};
@@ -17,7 +18,7 @@ pub(super) struct Boots {
 
 impl ServerPool {
     pub(super) fn boots(&self) -> MutexGuard<'_, Boots> {
-        self.boots.lock().unwrap_or_else(PoisonError::into_inner)
+        self.boots.lock()
     }
 
     pub(super) fn boot_task(&self, lease: &Lease) -> Option<BootTask> {

@@ -1,9 +1,10 @@
 //! Passes servers from one run to the next, for `try --watch`.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use futures_util::future::join_all;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{BootSetup, Launcher, Server, ServerPool};
 use crate::containers::server_logs::ServerLogs;
@@ -24,7 +25,7 @@ impl KeptServers {
     }
 
     fn idle(&self) -> MutexGuard<'_, Vec<Arc<Server>>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+        self.idle.lock()
     }
 
     /// An empty pool, which takes one of these servers instead of booting its like.

@@ -1,7 +1,7 @@
 //! Further copies of a shared server. A private one serves one unit at a time, so that units with
 //! the same fixed database names run in parallel.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::select_all;
@@ -93,7 +93,7 @@ impl ServerPool {
     }
 
     pub(super) fn unseeded_copies(&self) -> Vec<BootTask> {
-        let copies = self.copies.lock().unwrap_or_else(PoisonError::into_inner);
+        let copies = self.copies.lock();
         let unseeded = copies.iter().filter(|(id, _)| id.seed_image.is_none());
         unseeded.map(|(_, task)| task.clone()).collect()
     }
@@ -118,7 +118,7 @@ impl ServerPool {
     ) -> (BootTask, bool) {
         let seed_image = seed.as_ref().map(|seed| seed.image.clone());
         let id = CopyId { key: key.clone(), seed_image, number, is_second_attempt };
-        let mut copies = self.copies.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut copies = self.copies.lock();
         let is_new = !copies.contains_key(&id);
         let suffix = format!("copy-{}", copies.len());
         let boot = || Launcher { seed, ..self.launcher.clone() }.spawn(key.clone(), suffix);

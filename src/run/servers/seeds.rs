@@ -1,11 +1,12 @@
 //! Makes the seed of a Compose project's PostgreSQL, once for all units: chooses between the
 //! project's image and the pinned one, and runs the project's set-up in it.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared};
+use parking_lot::Mutex;
 
 use super::{Launcher, NO_ADDRESSES, ServerPool, interrupted, resolve_images, server_spec};
 use crate::containers::compose::database::seed::{self, SeedContainer, SeedOptions};
@@ -61,7 +62,7 @@ pub(super) struct Seeds(Arc<Mutex<Vec<(SeedRequest, SeedTask)>>>);
 impl ServerPool {
     /// The work continues if a waiting unit is cancelled, so that its container is removed.
     pub(super) fn seed(&self, request: &SeedRequest, database: &DatabaseSettings) -> SeedTask {
-        let mut tasks = self.seeds.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tasks = self.seeds.0.lock();
         if let Some((_, task)) = tasks.iter().find(|(other, _)| other == request) {
             return task.clone();
         }
@@ -84,7 +85,7 @@ impl ServerPool {
     /// Call this once the servers are removed.
     pub(in crate::run) async fn remove_seeds(&self) {
         let setup = &self.launcher.setup;
-        let tasks = self.seeds.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let tasks = self.seeds.0.lock().clone();
         for (_, task) in tasks {
             if let (Ok(made), Ok(engine)) = (task.await, &setup.engine)
                 && setup.keep != Keep::Everything

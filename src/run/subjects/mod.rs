@@ -4,7 +4,7 @@
 pub(crate) mod service;
 pub mod worker;
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -169,7 +169,7 @@ async fn spawn(
 /// Makes a spawned process visible to faults and conditions.
 fn register(context: &UnitContext, worker: LiveWorker) -> Arc<LiveWorker> {
     let worker = Arc::new(worker);
-    let mut processes = context.live.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut processes = context.lock_processes();
     processes.insert(worker.process.clone(), Arc::clone(&worker));
     context.supervisor().note_started(&worker.process);
     worker

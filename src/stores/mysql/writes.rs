@@ -1,7 +1,8 @@
 //! Counts the row changes that the proxied connections of one server have committed.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct TableName {
@@ -40,6 +41,6 @@ impl WriteCounts {
 
     /// The names are in lower case.
     pub fn by_table(&self) -> MutexGuard<'_, BTreeMap<TableName, u64>> {
-        self.rows.lock().unwrap_or_else(PoisonError::into_inner)
+        self.rows.lock()
     }
 }

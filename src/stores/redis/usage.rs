@@ -3,7 +3,9 @@
 
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::command::{Class, Command};
 use super::keys::Key;
@@ -26,7 +28,7 @@ pub(super) struct SharedUsage(Arc<Mutex<Usage>>);
 
 impl SharedUsage {
     pub fn lock(&self) -> MutexGuard<'_, Usage> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,7 +1,9 @@
 //! Notes when a log reached each length, so that a timeline can place its lines.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 /// With more lines, those that were printed closest together share a time.
 const MAX_MARKS: usize = 2048;
@@ -12,7 +14,7 @@ pub(crate) struct LogTimes(Arc<Mutex<Vec<(Instant, u64)>>>);
 
 impl LogTimes {
     pub(super) fn note(&self, time: Instant, length: u64) {
-        let mut marks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut marks = self.0.lock();
         if marks.len() == MAX_MARKS {
             let mut by_pause = Vec::from_iter(0..MAX_MARKS);
             let next_time = |index: usize| marks.get(index + 1).map_or(time, |mark| mark.0);
@@ -26,7 +28,7 @@ impl LogTimes {
 
     /// Each time, with the length of the log at that time.
     pub(crate) fn marks(&self) -> Vec<(Instant, u64)> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 }
 

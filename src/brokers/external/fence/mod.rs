@@ -8,12 +8,13 @@ mod tests;
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::net::TcpStream;
 
-use super::gateway::{Traffic, locked};
+use super::gateway::Traffic;
 use crate::proxy::client_tags::{ClientTags, Endpoints};
 
 /// Something that a request would read, write, create or join.
@@ -78,7 +79,7 @@ pub(super) struct Fence {
 impl Fence {
     /// Must precede the start of the unit's processes.
     pub(super) fn add_unit(&self, tag: &str, unit_scope: Scope, run_scope: Scope) {
-        locked(&self.unit_scopes).insert(tag.to_owned(), Arc::new(unit_scope));
+        self.unit_scopes.lock().insert(tag.to_owned(), Arc::new(unit_scope));
         self.client_tags.enable();
         let _ = self.run_scope.set(Arc::new(run_scope));
     }
@@ -97,7 +98,7 @@ impl Fence {
     fn scope_of(&self, process_tag: Option<&str>) -> Option<Arc<Scope>> {
         let Some(tag) = process_tag else { return self.run_scope.get().cloned() };
         let unit_tag = tag.split_once('/').map_or(tag, |(unit_tag, _)| unit_tag);
-        locked(&self.unit_scopes).get(unit_tag).cloned()
+        self.unit_scopes.lock().get(unit_tag).cloned()
     }
 
     fn check(&self, scope: &Scope, access: Access) -> Result<(), Refusal> {
@@ -110,7 +111,7 @@ impl Fence {
             // No topic has this id. Clients send it for a topic whose id they have yet to learn.
             Access::TopicId(0) => Ok(()),
             Access::TopicId(id) => {
-                let name = locked(&self.topic_names).get(id).cloned();
+                let name = self.topic_names.lock().get(id).cloned();
                 match name {
                     Some(name) => self.check(scope, Access::Topic(name)),
                     None => Err(Refusal(access)),
@@ -136,7 +137,7 @@ impl Guard<'_> {
     pub(super) fn admits_kafka_request(&self, frame: &Bytes) -> bool {
         let Some(scope) = self.scope() else { return true };
         if let Some((id, version)) = kafka::metadata_request(frame) {
-            locked(&self.metadata_requests).insert(id, version);
+            self.metadata_requests.lock().insert(id, version);
         }
         self.admits(scope, kafka::accesses(frame))
     }
@@ -145,10 +146,10 @@ impl Guard<'_> {
     /// topic outside the scope: a client would wait for it, and the service would seem to stall.
     pub(super) fn note_kafka_response(&self, frame: &Bytes) {
         let Some(id) = frame.first_chunk::<4>() else { return };
-        let Some(version) = locked(&self.metadata_requests).remove(id) else { return };
+        let Some(version) = self.metadata_requests.lock().remove(id) else { return };
         for topic in kafka::listed_topics(frame.clone(), version) {
             if !topic.is_absent {
-                locked(&self.fence.topic_names).insert(topic.id, topic.name);
+                self.fence.topic_names.lock().insert(topic.id, topic.name);
             } else if let Some(scope) = self.scope() {
                 self.admits(scope, vec![Access::Topic(topic.name)]);
             }

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 use std::path::Path;
-use std::sync::{Arc, Mutex, OnceLock, mpsc};
+use std::sync::{Arc, OnceLock, mpsc};
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -15,6 +15,7 @@ use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::produce_request::TopicProduceData;
 use kafka_protocol::messages::{self, GroupId, ResponseHeader, TopicName, TransactionalId};
 use kafka_protocol::protocol::{Encodable, Request, StrBytes};
+use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
 
 use super::{Access, Fence, Guard, Refusal, Scope, kafka, pulsar};

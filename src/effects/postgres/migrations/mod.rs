@@ -22,8 +22,8 @@ mod warning_tests;
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use regex::Regex;
 
 use self::error::Problem;
@@ -300,7 +300,7 @@ fn check_placeholders(
 /// Compiles a pattern on first use, so that constants and the table of tools can be plain text.
 fn pattern(source: &'static str) -> &'static Regex {
     static COMPILED: Mutex<BTreeMap<&str, &Regex>> = Mutex::new(BTreeMap::new());
-    let mut compiled = COMPILED.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut compiled = COMPILED.lock();
     if let Some(regex) = compiled.get(source).copied() {
         return regex;
     }

@@ -3,9 +3,10 @@
 mod summary;
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use async_trait::async_trait;
+use parking_lot::{Mutex, MutexGuard};
 
 use self::summary::TrafficSummary;
 use super::faults::RequestFaults;
@@ -72,7 +73,7 @@ struct Hooks {
 
 impl Hooks {
     fn summary(&self) -> MutexGuard<'_, TrafficSummary> {
-        self.summary.lock().unwrap_or_else(PoisonError::into_inner)
+        self.summary.lock()
     }
 
     fn on_frame(&self, frame: &Frame, meaning: &Meaning) -> Option<FrameInjection> {

@@ -1,7 +1,9 @@
 //! Records the request versions and settings of the services in a fault-free run. Some are risks,
 //! and two versions of a service are compared by them.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::evidence::event::setting::UsedSetting;
 use crate::evidence::event::{Event, Process};
@@ -22,7 +24,7 @@ pub(in crate::run) fn attach(context: &Arc<UnitContext>, broker: &UnitConnection
             return;
         }
         let used = UsedSetting { worker: context.worker_name(process).to_owned(), setting };
-        let mut recorded = recorded.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recorded = recorded.lock();
         if !recorded.contains(&used) {
             super::refused_versions::note(&context, &used.setting);
             recorded.push(used.clone());

@@ -2,8 +2,9 @@
 //! elsewhere, or reads without a group.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::brokers::UnitNames;
 use crate::completion::rules::acks::{self, Habits};
@@ -121,7 +122,7 @@ impl State {
 
 impl Consumption {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(super) fn has_seen(&self, worker: &str, activity: Activity) -> bool {

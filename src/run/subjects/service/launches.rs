@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock};
 
+use parking_lot::{Mutex, MutexGuard};
 use regex::Regex;
 
 use crate::evidence::event::Process;
@@ -20,7 +21,7 @@ use crate::suite::program::ProgramSpec;
 pub(in crate::run) struct Launches(Mutex<BTreeMap<String, Arc<Launch>>>);
 
 fn all(context: &UnitContext) -> MutexGuard<'_, BTreeMap<String, Arc<Launch>>> {
-    context.supervisor().launches.0.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().launches.0.lock()
 }
 
 fn tag_of(context: &UnitContext, process: &Process) -> String {

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::{compose, launches};
@@ -105,7 +106,7 @@ impl Logins {
     fn record(&self, context: &UnitContext, login: &Login) {
         let names = [&login.database, &login.user]
             .map(|name| (!context.postgres().is_generated_name(name)).then(|| name.clone()));
-        let mut recorded = self.recorded.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recorded = self.recorded.lock();
         if recorded.insert(names.clone()) {
             let [database, user] = names;
             context.recorder.record(Event::LoggedIn { database, user });

@@ -3,7 +3,8 @@
 
 use std::fmt;
 use std::ops::RangeInclusive;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::brokers::kafka::version::{ServedVersions, served_versions};
 use crate::completion::limits::REACTION;
@@ -43,7 +44,7 @@ struct Refusal {
 }
 
 fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
-    context.supervisor().sent_versions.0.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().sent_versions.0.lock()
 }
 
 /// Call it once for each distinct setting of a service.

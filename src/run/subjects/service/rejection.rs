@@ -1,7 +1,8 @@
 //! Gathers the evidence that a service does not work in a serial run, and ends that run.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::error_log::{LogMark, NewOutput};
 use super::topics::spelling::{find_setting, is_dlq, topic_setting};
@@ -37,7 +38,7 @@ struct State {
 }
 
 fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
-    context.supervisor().rejection.0.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().rejection.0.lock()
 }
 
 /// Call it before the process can react, so that its error follows the mark.

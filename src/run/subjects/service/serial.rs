@@ -1,8 +1,10 @@
 //! Publishes the events of a serial run one at a time, and records the footprint of each.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::api::sender;
 use super::{groups, plain, quiescence, schedule};
@@ -29,7 +31,7 @@ use crate::wait::{self, PollOutcome};
 pub(in crate::run) struct SerialRows(Mutex<Ownership>);
 
 fn ownership_of(context: &UnitContext) -> MutexGuard<'_, Ownership> {
-    context.supervisor().serial_rows.0.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().serial_rows.0.lock()
 }
 
 /// Whether the unit publishes one event at a time. That needs a streaming producer.

@@ -1,9 +1,9 @@
 //! Watches a service while the unit waits for its backlog. Restarts it for a lost ACK, and halts
 //! the unit if it has stalled.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Mutex as AsyncMutex, MutexGuard as AsyncMutexGuard};
 
 use super::{consumption, lost_acks};
@@ -29,7 +29,7 @@ enum Backlog {
 
 fn backlog_of(context: &UnitContext) -> MutexGuard<'_, Option<Backlog>> {
     let watch = &context.supervisor().backlog;
-    watch.backlog.lock().unwrap_or_else(PoisonError::into_inner)
+    watch.backlog.lock()
 }
 
 /// Hold the guard while the broker is asked for a backlog.

@@ -2,11 +2,11 @@
 //! event's message it contains. That shows the events that look up the same data.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use memchr::memmem;
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::evidence::event::footprint::{Footprint, KEY_FIELD, Statement};
@@ -66,10 +66,6 @@ struct Entries {
 }
 
 impl StatementLog {
-    fn lock(&self) -> MutexGuard<'_, Option<Entries>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn begin(&self, message: &WorkItem) {
         let mut fields = Vec::from_iter(message.key.clone().map(|key| (KEY_FIELD.to_owned(), key)));
         // The id is also known if the payload is not JSON.
@@ -77,11 +73,11 @@ impl StatementLog {
         fields.extend(id.map(|id| (EVENT_ID_HEADER.to_owned(), id)));
         let payload = STANDARD.decode(&message.payload).unwrap_or_default();
         add_fields("", &serde_json::from_slice(&payload).unwrap_or_default(), &mut fields);
-        *self.lock() = Some(Entries { fields, ..Entries::default() });
+        *self.0.lock() = Some(Entries { fields, ..Entries::default() });
     }
 
     pub(super) fn note(&self, frame: &Frame, meaning: &Meaning, now_us: u64) {
-        let Some(Entries { fields, bound, statements }) = &mut *self.lock() else { return };
+        let Some(Entries { fields, bound, statements }) = &mut *self.0.lock() else { return };
         let statement = describe(meaning);
         if statement.is_some() || PREPARING_KINDS.contains(&frame.kind.as_str()) {
             let contained = fields.iter().filter(|(_, value)| contains(&frame.bytes, value));
@@ -100,7 +96,7 @@ impl StatementLog {
 
     /// A footprint with only these statements. The event's work had ended by `idle_from_us`.
     pub(super) fn finish(&self, idle_from_us: u64) -> Footprint {
-        let Entries { fields, statements, .. } = self.lock().take().unwrap_or_default();
+        let Entries { fields, statements, .. } = self.0.lock().take().unwrap_or_default();
         let polls =
             statements.iter().filter(|(one, sent_us)| *sent_us > idle_from_us && !one.has_id);
         Footprint {

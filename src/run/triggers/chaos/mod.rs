@@ -8,9 +8,10 @@ mod server_steps;
 mod step;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
 use self::scheduler::{ScheduledStep, StepScheduler};
@@ -69,7 +70,7 @@ struct State {
 
 impl ChaosState {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(in crate::run) fn is_active(&self) -> bool {

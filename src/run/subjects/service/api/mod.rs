@@ -9,8 +9,10 @@ pub(in crate::run) mod sender;
 mod template;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use self::template::SetupValues;
 use crate::evidence::event::Process;
@@ -53,7 +55,7 @@ struct State {
 }
 
 fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
-    context.supervisor().api.state.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().api.state.lock()
 }
 
 /// A request of the scenario, and the worker that gets it.

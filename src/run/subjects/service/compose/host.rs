@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -31,7 +31,7 @@ struct Route {
 /// The routes of each reserved port.
 fn routes() -> MutexGuard<'static, BTreeMap<u16, Vec<Route>>> {
     static ROUTES: Mutex<BTreeMap<u16, Vec<Route>>> = Mutex::new(BTreeMap::new());
-    ROUTES.lock().unwrap_or_else(PoisonError::into_inner)
+    ROUTES.lock()
 }
 
 /// Fails before anything starts if another program has one of the ports.

@@ -2,7 +2,9 @@
 //! project's published ports.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::clients::{self, container_address};
 use crate::containers::compose::network::Anchor;
@@ -127,7 +129,7 @@ impl Listeners {
     }
 
     fn proxies(&self) -> MutexGuard<'_, Vec<TcpProxy>> {
-        self.proxies.lock().unwrap_or_else(PoisonError::into_inner)
+        self.proxies.lock()
     }
 }
 

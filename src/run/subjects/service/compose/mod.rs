@@ -15,10 +15,11 @@ mod tunnel;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, MutexGuard, PoisonError};
 
 use futures_util::future::try_join_all;
+use parking_lot::MutexGuard;
 use tokio::sync::Mutex;
 
 use self::clients::{Clients, is_running_worker};
@@ -63,8 +64,8 @@ pub(in crate::run) struct ComposeUnit {
     images: Images,
     listeners: Listeners,
     tunnels: Mutex<Vec<Tunnel>>,
-    clients: std::sync::Mutex<Clients>,
-    dependencies: std::sync::Mutex<Vec<Arc<RunningDependency>>>,
+    clients: parking_lot::Mutex<Clients>,
+    dependencies: parking_lot::Mutex<Vec<Arc<RunningDependency>>>,
     /// By service, one for each of its running processes. A restarted process reuses one.
     instances: Mutex<BTreeMap<String, Vec<Arc<Anchor>>>>,
     has_started: AtomicBool,
@@ -295,11 +296,11 @@ impl ComposeUnit {
     }
 
     fn clients(&self) -> MutexGuard<'_, Clients> {
-        self.clients.lock().unwrap_or_else(PoisonError::into_inner)
+        self.clients.lock()
     }
 
     fn dependencies(&self) -> Vec<Arc<RunningDependency>> {
-        self.dependencies.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.dependencies.lock().clone()
     }
 
     async fn start_containers(
@@ -357,7 +358,7 @@ impl ComposeUnit {
     }
 
     fn add_dependency(&self, dependency: Arc<RunningDependency>) {
-        let mut all = self.dependencies.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.dependencies.lock();
         all.retain(|earlier| earlier.name != dependency.name);
         all.push(dependency);
     }

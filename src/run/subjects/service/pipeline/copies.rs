@@ -1,7 +1,8 @@
 //! Publishes a service's messages again. Their format is unknown, so they are copied as they are.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::brokers::{BrokerError, StoredMessage, UnitNames, kafka, pulsar};
 use crate::checks::format_count;
@@ -20,7 +21,7 @@ pub(in crate::run) struct Copies(Mutex<BTreeMap<String, Vec<StoredMessage>>>);
 
 impl Copies {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Vec<StoredMessage>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(in crate::run) fn in_topic(&self, topic: &str) -> Vec<StoredMessage> {

@@ -2,7 +2,8 @@
 //! drained, and records their final positions.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::brokers::{BrokerError, UnitNames};
 use crate::effects::topics::resolve;
@@ -32,7 +33,7 @@ struct State {
 }
 
 fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
-    context.supervisor().subscriptions.0.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().subscriptions.0.lock()
 }
 
 /// A subscription with a group, under its names on the broker.

@@ -1,7 +1,8 @@
 //! Polls a service until it rests, and then for as long as its state suggests pending work.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use super::learned_settle_time;
 use super::state::{Rows, Writes, current_writes, has_written_all, writes_of_control};
@@ -166,16 +167,12 @@ impl<'a> Finishing<'a> {
                 return Err(EnvError::new("settle", detail));
             }
             has_resumed = true;
-            *self.lock_quiet() = QuietPeriod::from_now(context, Writes::new());
+            *self.quiet.lock() = QuietPeriod::from_now(context, Writes::new());
         }
     }
 
-    fn lock_quiet(&self) -> MutexGuard<'_, QuietPeriod> {
-        self.quiet.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn quiet(&self) -> QuietPeriod {
-        self.lock_quiet().clone()
+        self.quiet.lock().clone()
     }
 
     fn rest(&self) -> Rest {
@@ -254,7 +251,7 @@ impl<'a> Finishing<'a> {
         };
         let observation = format!("writes by table: {writes:?}");
         if self.quiet().is_interrupted(context, &writes) {
-            *self.lock_quiet() = QuietPeriod::from_now(context, writes);
+            *self.quiet.lock() = QuietPeriod::from_now(context, writes);
             return PollOutcome::NotYet(observation);
         }
         let may_matter = rest.is_overdue() && status.work == Some(Work::Transaction);
@@ -287,7 +284,7 @@ impl<'a> Finishing<'a> {
         {
             let rows = Rows::read(self.context, self.spec).await;
             let review = rows.map(|rows| rows.review(&self.learned_spec, references, None));
-            self.lock_quiet().has_expected_state = Some(matches!(review, Ok(Review::Expected)));
+            self.quiet.lock().has_expected_state = Some(matches!(review, Ok(Review::Expected)));
         }
     }
 

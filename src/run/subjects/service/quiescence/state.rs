@@ -1,7 +1,8 @@
 //! Reads a running service's writes and rows, and compares them with its fault-free runs.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::checks::state::batching::Dependence;
 use crate::checks::state::disclosure::Originals;
@@ -104,7 +105,7 @@ impl Rows {
 pub(in crate::run) struct Completeness(Mutex<Option<(Writes, bool)>>);
 
 fn completeness_of(context: &UnitContext) -> MutexGuard<'_, Option<(Writes, bool)>> {
-    context.supervisor().completeness.0.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().completeness.0.lock()
 }
 
 /// Whether the service's state lacks no work. Counts cannot show that, because a service may write

@@ -6,8 +6,10 @@ mod gate;
 
 use std::collections::BTreeSet;
 use std::mem::take;
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
+
+use parking_lot::MutexGuard;
 
 pub(in crate::run) use self::gate::Gate;
 use super::serial::{judged_tables, new_writes, wait_for_producer};
@@ -33,7 +35,7 @@ use crate::run::user_data;
 use crate::wait::{self, PollOutcome};
 
 fn gate_of(context: &UnitContext) -> MutexGuard<'_, Gate> {
-    context.supervisor().gate.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().gate.lock()
 }
 
 /// Holds the events back, before any producer starts.

@@ -2,8 +2,9 @@
 //! share one with an undeclared name, so only the last of them removes it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
 /// By the port of the broker's proxy.
@@ -16,7 +17,7 @@ pub(super) struct Leases(BTreeMap<String, BTreeSet<String>>);
 /// Keep the guard during a removal, so that no unit starts to use what is being removed.
 pub(super) async fn lock(broker_port: u16) -> OwnedMutexGuard<Leases> {
     let leases = {
-        let mut by_broker = LEASES.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut by_broker = LEASES.lock();
         Arc::clone(by_broker.entry(broker_port).or_default())
     };
     leases.lock_owned().await

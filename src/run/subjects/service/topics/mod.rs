@@ -11,8 +11,10 @@ pub(super) mod spelling;
 pub(super) mod usage;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use self::spelling::{group_setting, topic_setting};
 use self::usage::{Usage, Write};
@@ -60,7 +62,7 @@ struct Lookup {
 }
 
 fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
-    context.supervisor().topics.state.lock().unwrap_or_else(PoisonError::into_inner)
+    context.supervisor().topics.state.lock()
 }
 
 fn is_existing_cluster(context: &UnitContext) -> bool {

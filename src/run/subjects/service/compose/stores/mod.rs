@@ -6,8 +6,9 @@ mod ports;
 mod server;
 mod source;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
+use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
 use self::ports::{Origin, PortMirror};
@@ -59,11 +60,11 @@ fn servers_of(context: &UnitContext) -> Vec<Arc<ProxiedServer>> {
 impl Stores {
     /// In the order of their names.
     pub(in crate::run) fn all(&self) -> Vec<Arc<ProxiedServer>> {
-        lock(&self.servers).clone()
+        self.servers.lock().clone()
     }
 
     pub(in crate::run) fn get(&self, name: &str) -> Option<Arc<ProxiedServer>> {
-        lock(&self.servers).iter().find(|server| server.name() == name).cloned()
+        self.servers.lock().iter().find(|server| server.name() == name).cloned()
     }
 
     /// Returns when the proxy listens on the ports that the dependency has opened so far.
@@ -79,9 +80,9 @@ impl Stores {
         if let Some(anchor) = sandbox.proxy_anchors.get(server.name()) {
             let mut mirror = PortMirror::new(Arc::clone(&server), Arc::clone(anchor));
             mirror.open_new_ports().await?;
-            lock(&self.listeners).spawn(mirror.follow());
+            self.listeners.lock().spawn(mirror.follow());
         }
-        let mut servers = lock(&self.servers);
+        let mut servers = self.servers.lock();
         servers.push(server);
         servers.sort_by(|first, second| first.name().cmp(second.name()));
         Ok(())
@@ -89,16 +90,12 @@ impl Stores {
 
     /// Serves a published port, which leads to `port` of the container.
     pub(super) fn serve_on_host(&self, server: Arc<ProxiedServer>, incoming: Incoming, port: u16) {
-        lock(&self.listeners).spawn(ports::serve(server, incoming, port, Origin::Host));
+        self.listeners.lock().spawn(ports::serve(server, incoming, port, Origin::Host));
     }
 
     /// Also closes the connections through the proxies.
     pub(super) async fn close(&self) {
-        let mut listeners = std::mem::take(&mut *lock(&self.listeners));
+        let mut listeners = std::mem::take(&mut *self.listeners.lock());
         listeners.shutdown().await;
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -4,14 +4,14 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::sync::OnceCell;
 use tokio::task::JoinSet;
 
-use super::lock;
 use crate::containers::compose::dependency::RunningDependency;
 use crate::containers::compose::project::{Project, Service};
 use crate::env::EnvError;
@@ -72,7 +72,7 @@ impl ProxiedServer {
     }
 
     pub(super) fn stores(&self) -> Vec<Arc<AttachedStore>> {
-        lock(&self.stores).clone()
+        self.stores.lock().clone()
     }
 
     pub(super) fn protocol_of_image(&self) -> Option<Protocol> {
@@ -109,7 +109,7 @@ impl ProxiedServer {
     }
 
     fn attach(&self, protocol: Protocol, port: u16) -> io::Result<Arc<AttachedStore>> {
-        let mut stores = lock(&self.stores);
+        let mut stores = self.stores.lock();
         let known = stores.iter().find(|one| one.port == port && one.protocol == protocol.name);
         if let Some(attached) = known {
             return Ok(Arc::clone(attached));
@@ -135,7 +135,7 @@ impl ProxiedServer {
         let (listener, address) = tunnel::bind()?;
         let anchor = Arc::clone(&self.dependency.anchor);
         let target = SocketAddr::new(host, port);
-        lock(&self.tunnels).spawn(tunnel::forward_connections(listener.into(), anchor, target));
+        self.tunnels.lock().spawn(tunnel::forward_connections(listener.into(), anchor, target));
         Ok(address)
     }
 }
