@@ -16,6 +16,8 @@
 
 // The futures of a unit's phases nest deeper than the default allows in a release build.
 #![recursion_limit = "256"]
+// Only the runner uses many items of the pure modules. The full build finds what is really unused.
+#![cfg_attr(not(feature = "servers"), allow(dead_code, unused_imports))]
 
 // The modules, lowest layer first. Each may use only those above it in this list.
 mod erased;

@@ -1,23 +1,18 @@
 //! Types that every module shares, such as brokers, failpoints, positions and outcomes, so that
 //! suites, histories and reports spell them alike. This lowest layer does no I/O.
 
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod action;
 pub(crate) mod client_setting;
 pub(crate) mod encoding;
 pub mod event_id;
 pub(crate) mod id_scope;
 pub(crate) mod identity;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod interaction;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod message_time;
-#[cfg(feature = "servers")]
 pub(crate) mod properties;
 mod semantics;
 pub(crate) mod setting_names;
 pub(crate) mod syntax;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod unique_names;
 
 use std::collections::BTreeMap;

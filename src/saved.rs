@@ -1,10 +1,8 @@
 //! Loads a saved run from its output directory: the plan, the run record and the histories.
 
 pub(crate) mod combine;
-#[cfg(feature = "servers")]
 mod details;
 pub(crate) mod limit;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod parts;
 mod shards;
 
@@ -236,7 +234,6 @@ pub fn read_versioned<T: DeserializeOwned>(path: &Path, expected: u32) -> Result
 }
 
 /// Unlike [`read_versioned`], it accepts duplicate keys, so that `verify` can report them.
-#[cfg(feature = "servers")]
 pub(crate) fn parse_versioned<T: DeserializeOwned>(
     path: &Path,
     text: &str,
@@ -268,7 +265,6 @@ fn mismatch_reason(name: &str, actual_hash: &str) -> String {
     format!("{name} was changed after the run: its SHA-256 differs")
 }
 
-#[cfg(feature = "servers")]
 pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, EvidenceError> {
     erased::from_json(&SizeLimit::EVIDENCE.read_json_text(path)?)
         .map_err(|e| evidence_error(path, e))

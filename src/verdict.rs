@@ -21,7 +21,6 @@ mod chaos;
 pub mod client_behaviour;
 pub mod command;
 mod control;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod corrections;
 pub mod crash_map;
 pub(crate) mod diagnosis;
@@ -40,7 +39,6 @@ mod pending_publishes;
 mod questions;
 pub(crate) mod races;
 mod receipts;
-#[cfg(feature = "servers")]
 pub(crate) mod repeats;
 mod run_report;
 pub(crate) mod script;
@@ -58,7 +56,6 @@ mod validity;
 
 pub(crate) use run_report::{RunEvidence, judge_with_notes, summarize};
 pub use run_report::{cell_has_failed, judge};
-#[cfg(feature = "servers")]
 pub(crate) use run_report::{
     cell_has_failed_from, failed_cells, fails_without_faults, judge_cell, judge_trials,
 };

@@ -93,7 +93,6 @@ pub struct BrokerError {
 
 /// The content of a committed message. Unlike a [`LogEntry`], it is never recorded.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub struct StoredMessage {
     /// As in [`LogEntry::event`].
     pub(crate) event: Option<String>,

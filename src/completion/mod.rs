@@ -2,7 +2,6 @@
 //!
 //! The runner reports what it sees to a [`tracker::Tracker`], passes its status to one of the
 //! [`rules`], and acts on the [`decision::Decision`]. Nothing here reads a clock.
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
 
 pub(crate) mod clock;
 pub(crate) mod decision;

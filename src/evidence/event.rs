@@ -354,7 +354,6 @@ pub enum Event {
 }
 
 /// The `place` of the trouble that a user's probe or reset command causes.
-#[cfg(feature = "servers")]
 pub(crate) const STORE_COMMAND_PLACE: &str = "outside store";
 
 /// The version of a server or client library that was actually running.

@@ -56,7 +56,6 @@ impl Recorder {
     }
 
     /// Conceals the user's data in all later records. Only the first call has an effect.
-    #[cfg(feature = "servers")]
     pub(crate) fn set_filter(&self, filter: RecordFilter) {
         let _ = self.shared.filter.set(filter);
     }

@@ -2,8 +2,6 @@
 //! and matches of the user's patterns. A service's other data is replaced with `digests`, and the
 //! text that must stay readable passes through `user_text`.
 
-#![cfg_attr(not(feature = "servers"), allow(dead_code, unused_imports))]
-
 mod colours;
 mod detect;
 mod digests;

@@ -1,7 +1,5 @@
 //! History files: their names, their compression, and reading them one line at a time.
 
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
-
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::Path;

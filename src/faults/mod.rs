@@ -16,7 +16,6 @@ mod handover;
 #[cfg(feature = "servers")]
 pub(crate) mod http;
 pub(crate) mod injection;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod interaction;
 pub mod kill;
 mod outage;

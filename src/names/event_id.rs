@@ -13,7 +13,6 @@ pub fn event_id(ordinal: u32) -> String {
 }
 
 /// The inverse of [`event_id`], for the ordinals that a workload can have.
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) fn ordinal_of(id: &str) -> Option<u32> {
     let digits = id.strip_prefix("e-").filter(|rest| rest.bytes().all(|b| b.is_ascii_digit()))?;
     match (digits.len(), digits.starts_with('0')) {

@@ -25,7 +25,6 @@ static SCOPED: LazyLock<Regex> = LazyLock::new(|| {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct IdScope(pub(crate) u32);
 
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 impl IdScope {
     /// The id of an event as text, as an integer and as a UUID.
     pub(crate) fn ids(self, ordinal: u32) -> [String; 3] {

@@ -9,8 +9,6 @@
 //!
 //! Parsing never fails, because a saved run can have any text as an id.
 
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
-
 use std::fmt;
 
 /// The property of the scenarios that `try` generates.

@@ -3,8 +3,6 @@
 //! The fault-free runs of one workload and their controls form a family. Each learns from the
 //! earlier ones, so the fault-free runs are only repeated together.
 
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
-
 use std::collections::BTreeSet;
 
 use super::{Plan, Unit};

@@ -136,7 +136,6 @@ impl Filter {
     }
 
     /// Whether it matches a cell for which every predicate is false, as `not id(a)` does.
-    #[cfg(feature = "servers")]
     pub(super) fn matches_without_predicate(&self) -> bool {
         self.evaluate(&|_| false)
     }
@@ -147,7 +146,6 @@ impl Filter {
     }
 
     /// Each predicate as a glob over ids. `None` if one tests anything else.
-    #[cfg(feature = "servers")]
     pub(super) fn id_patterns(&self) -> Option<Vec<String>> {
         let mut patterns = Vec::new();
         for (_, expression) in &self.expressions {

@@ -9,27 +9,20 @@ mod candidates;
 mod chaos;
 mod client_choice;
 mod clients;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod conformance;
 mod deviation;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod external;
 mod filter;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod fingerprint;
 pub(crate) mod ignored_options;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod images;
-#[cfg(feature = "servers")]
 pub(crate) mod needed_properties;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod official;
 mod optional_capabilities;
 mod pipeline;
 mod reference;
 mod rejected_options;
 mod request;
-#[cfg(feature = "servers")]
 mod reuse;
 mod script;
 mod selection;
@@ -371,7 +364,6 @@ impl Unit {
         self.workers.values().filter_map(|worker| worker.program.as_ref())
     }
 
-    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn has_fixed_names(&self) -> bool {
         self.programs().any(ProgramSpec::has_fixed_names) || self.is_pipeline()
     }

@@ -1,8 +1,6 @@
 //! Units in which several services pass events to each other. Only the consumers of the workload's
 //! topic keep a destination; the others are described by their subscriptions.
 
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
-
 use std::collections::BTreeMap;
 
 use super::Unit;

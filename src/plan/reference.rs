@@ -102,7 +102,6 @@ impl Unit {
 
     /// The file that it writes, relative to the output directory. Uncompressed, the runs of a
     /// volume would be most of the output of `try`.
-    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn history_path(&self) -> String {
         history_path(&self.id, self.is_scaled() || self.workload.events >= COMPRESS_FROM_EVENTS)
     }

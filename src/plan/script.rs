@@ -9,7 +9,6 @@ use std::sync::LazyLock;
 
 use super::unit::{FixedParts, UnitTarget};
 use super::{Cell, Unit, baseline};
-#[cfg(feature = "servers")]
 use super::{LeaseKind, ServerKey};
 use crate::checks::{PinSubject, promises};
 use crate::names::{BrokerKind, EventSet, ServerKind, serialized_name};
@@ -41,13 +40,11 @@ impl Unit {
     }
 
     /// The broker and, unless the unit runs a script, the database, each with its kind of lease.
-    #[cfg(feature = "servers")]
     pub(crate) fn used_leases(&self) -> impl Iterator<Item = (&ServerKey, LeaseKind)> {
         let database = self.script().is_none().then_some((&self.database, self.database_lease));
         std::iter::once((&self.server, self.lease)).chain(database)
     }
 
-    #[cfg(feature = "servers")]
     pub(crate) fn used_servers(&self) -> impl Iterator<Item = &ServerKey> {
         self.used_leases().map(|(server, _)| server)
     }

@@ -29,7 +29,6 @@ impl ServerWideStep {
 
 impl Unit {
     /// Whether it is a script with a cluster or with server-wide steps.
-    #[cfg(feature = "servers")]
     pub(crate) fn is_costly_script(&self) -> bool {
         self.script().is_some() && (self.server.nodes > 1 || !self.server_wide_steps().is_empty())
     }

@@ -1,7 +1,5 @@
 //! The further cells with which `try --against` finds out whether a problem is new.
 
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
-
 use std::collections::BTreeSet;
 
 use super::{Cell, Plan};

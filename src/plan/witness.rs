@@ -8,7 +8,6 @@ use crate::suite::program::ProgramSpec;
 
 impl Unit {
     /// Set for an overlap and for a witness run.
-    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn schedule(&self) -> Option<&Schedule> {
         self.state_check()?.schedule.as_ref()
     }
@@ -17,7 +16,6 @@ impl Unit {
         self.state_check().is_some_and(StateSpec::is_overlap)
     }
 
-    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn is_witness(&self) -> bool {
         self.schedule().is_some() && !self.is_overlap()
     }
@@ -48,7 +46,6 @@ impl Unit {
 
     /// For an overlap, its pairs in order. For references with the keys in opposite orders, a
     /// repetition of the first.
-    #[cfg(feature = "servers")]
     fn first_witness(&self) -> Option<WitnessRun> {
         use crate::completion::limits::WITNESS_EVENTS;
         let references = self.state_check()?.references.clone();
@@ -92,7 +89,6 @@ impl Plan {
     }
 
     /// Keeps the overlaps of these scenarios from running on behalf of other ones.
-    #[cfg(feature = "servers")]
     pub(crate) fn unlink_overlaps(&mut self, scenarios: &[String]) {
         let cells = self.cells.iter().filter(|cell| scenarios.contains(&cell.scenario));
         let ids = Vec::from_iter(cells.map(|cell| &cell.subject));
@@ -102,14 +98,12 @@ impl Plan {
     }
 
     /// Adds the witness runs that are likely to be needed, which saves a stage.
-    #[cfg(feature = "servers")]
     pub(crate) fn add_first_witnesses(&mut self) {
         if self.units.iter().any(|unit| unit.is_overlap() || !unit.required_overlaps().is_empty()) {
             self.add_witnesses(&Vec::from_iter(self.units.iter().filter_map(Unit::first_witness)));
         }
     }
 
-    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn add_witnesses(&mut self, runs: &[WitnessRun]) {
         for run in runs {
             if self.unit(&run.id()).is_none() {

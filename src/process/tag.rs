@@ -32,11 +32,9 @@ struct Group {
 
 /// Gives a tag to the members of a process group until this guard is dropped.
 #[derive(Debug)]
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) struct TaggedGroup(u32);
 
 impl TaggedGroup {
-    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn new(leader: u32, tag: &str) -> Self {
         let leader_start_time = stat_field(leader, START_TIME);
         groups().insert(leader, Group { tag: tag.to_owned(), leader_start_time });

@@ -1,5 +1,4 @@
 //! Tells a gateway behind the proxy which process each of its connections comes from.
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
 
 use std::collections::HashMap;
 use std::net::SocketAddr;

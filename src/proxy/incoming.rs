@@ -1,5 +1,4 @@
 //! Where connections arrive, and what is known about their clients.
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
 
 use std::io;
 use std::net::SocketAddr;

@@ -22,7 +22,6 @@ pub(crate) type LoginHook = Box<
     dyn Fn(Option<&Process>, Option<&str>, Option<IpAddr>) -> Option<PendingLogin> + Send + Sync,
 >;
 
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) struct PendingLogin {
     pub admit: Admit,
     pub launch: Arc<Launch>,
@@ -30,7 +29,6 @@ pub(crate) struct PendingLogin {
 
 /// One start of a program, and what the proxy has seen of its connections.
 #[derive(Debug, Default)]
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) struct Launch {
     /// For messages.
     pub name: String,

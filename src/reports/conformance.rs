@@ -2,9 +2,7 @@
 //! that others can verify and compare. Also renders several reports as one Markdown table.
 
 pub(crate) mod coverage;
-#[cfg(feature = "servers")]
 pub(crate) mod file;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod profile_result;
 
 use std::collections::{BTreeMap, BTreeSet};

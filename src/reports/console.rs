@@ -60,7 +60,6 @@ pub fn render(report: &RunReport, output_dir: &Path, style: Style) -> String {
 
 /// The suites of `try` and `chaos` get the report of a service. Others keep the table of cells,
 /// because they can have known deviations, expected losses and pass rates.
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) fn render_with(
     report: &RunReport,
     details: &RunDetails,

@@ -27,17 +27,14 @@ mod long_runs;
 pub mod markdown;
 mod notices;
 pub mod progress;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod service;
 mod service_details;
 pub(crate) mod status;
 pub(crate) mod text;
-#[cfg(feature = "servers")]
 pub(crate) mod time_left;
 mod timeline;
 mod wording;
 
-#[cfg(feature = "servers")]
 pub(crate) use wording::early_end_reason;
 
 pub const JUNIT_FILE: &str = "junit.xml";

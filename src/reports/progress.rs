@@ -187,7 +187,6 @@ impl Progress {
     }
 
     /// One line for each verdict, error and note.
-    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn main_lines_to(writer: Box<dyn Write + Send>) -> Self {
         Self::new(ProgressOutput::MainEvents(writer))
     }
@@ -225,7 +224,6 @@ impl Progress {
         }
     }
 
-    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn show_time_left(&self, left: Option<Duration>) {
         if let ProgressOutput::Terminal(bars) = &*self.lock() {
             let text = left.map(|left| format!("about {} left, ", format_clock(left.as_secs())));

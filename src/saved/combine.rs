@@ -212,7 +212,6 @@ fn shard_of(command: &[String]) -> Option<(u32, u32)> {
 }
 
 /// Whether both parts may have the same scenario, because they are different shards of `try`.
-#[cfg(feature = "servers")]
 pub(crate) fn may_overlap(first: &RunPart, second: &RunPart) -> bool {
     [first, second].iter().all(|part| shards::options_hash(part).is_some())
         && shard_of(&first.report.run.command) != shard_of(&second.report.run.command)

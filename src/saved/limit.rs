@@ -19,9 +19,7 @@ pub(crate) struct SizeLimit(u64);
 
 impl SizeLimit {
     pub(crate) const EVIDENCE: Self = Self(MAX_DOCUMENT_MIB);
-    #[cfg(feature = "servers")]
     pub(crate) const REPORT: Self = Self(128);
-    #[cfg(feature = "servers")]
     pub(crate) const CONFORMANCE: Self = Self(16);
 
     /// Reads a regular file or a stream. Rejects named pipes and devices, which can block.

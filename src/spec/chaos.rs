@@ -18,10 +18,8 @@ use crate::wire::{BrokerError, SqlError};
 
 pub(crate) const DEFAULT_STEPS: u32 = 10;
 /// Enough for every kind of fault, and for kills around the first three commits of an event.
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) const COVERING_STEPS: u32 = 30;
 /// The same, and also enough for every action on an HTTP request.
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) const COVERING_STEPS_WITH_HTTP: u32 = 45;
 pub(crate) const MAX_STEPS: u32 = 1000;
 pub(crate) const DEFAULT_OUTAGE_S: u64 = 10;

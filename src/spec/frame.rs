@@ -11,9 +11,7 @@ use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::{EventRef, FailpointTrigger};
 use crate::names::{Failpoint, ID_PATTERN, SQL, ServerKind, kind_matches, serialized_name};
-#[cfg(feature = "servers")]
 use crate::wire::Frame;
-#[cfg(feature = "servers")]
 use crate::wire::operation::Meaning;
 use crate::wire::{BrokerError, SqlError, refusal};
 
@@ -178,7 +176,6 @@ impl FrameAction {
     }
 
     /// Whether the action is possible on this frame. Other frames do not count for `which`.
-    #[cfg(feature = "servers")]
     pub(crate) fn applies_to(self, frame: &Frame, meaning: &Meaning) -> bool {
         match self {
             Self::Error(error) => error.is_possible_for(frame),

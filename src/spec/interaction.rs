@@ -11,7 +11,6 @@ use super::duration::DurationSpec;
 use super::outage::Interruption;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::names::{BrokerKind, ID_PATTERN, serialized_name};
-#[cfg(feature = "servers")]
 use crate::wire::operation::Side;
 use crate::wire::{SqlError, catalog};
 
@@ -377,7 +376,6 @@ impl Action {
     }
 
     /// Whether it begins at this half of an exchange.
-    #[cfg(feature = "servers")]
     pub(crate) fn applies_at(self, side: Side) -> bool {
         match side {
             Side::Request => !self.acts_on_response(),

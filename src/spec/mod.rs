@@ -10,9 +10,7 @@ pub mod duration;
 pub mod frame;
 pub mod freeze;
 pub(crate) mod handover;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod http;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod interaction;
 pub mod kill;
 pub(crate) mod outage;
@@ -20,7 +18,6 @@ pub(crate) mod republish;
 pub mod restart;
 pub(crate) mod rolling_restart;
 pub(crate) mod scalar;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod script;
 pub mod skew;
 pub mod stall;
@@ -193,7 +190,6 @@ impl FaultSpec {
         }
     }
 
-    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn as_interaction(&self) -> Option<&interaction::InteractionFault> {
         match self {
             Self::Interaction(spec) => Some(spec),

@@ -87,7 +87,6 @@ impl Script {
     }
 
     /// The step that sends the nth event.
-    #[cfg(feature = "servers")]
     pub(crate) fn step_of_event(&self, ordinal: u32) -> Option<&Step> {
         let mut sent = 0;
         self.steps.iter().filter(|step| step.action.sends()).find(|step| {
@@ -98,7 +97,6 @@ impl Script {
 }
 
 /// The name of a script's nth topic, given that of the first.
-#[cfg(feature = "servers")]
 pub(crate) fn topic_name(source: &str, number: u32) -> String {
     if number == 1 { source.to_owned() } else { format!("{source}-{number}") }
 }

@@ -1,6 +1,5 @@
 //! The protocols of a Compose project's own servers, such as MySQL or Redis. Each is one folder,
 //! with a dissector, error responses and a reader of the server's state.
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
 
 #[cfg(test)]
 #[path = "../../ci/fuzz/stores.rs"]

@@ -6,14 +6,10 @@ mod loading;
 mod reference;
 mod validation;
 
-#[cfg(feature = "servers")]
 pub(crate) use definition::compose;
-#[cfg(feature = "servers")]
 pub(crate) use definition::deployment;
 pub(crate) use definition::program_placeholders;
-#[cfg(feature = "servers")]
 pub(crate) use definition::template;
-#[cfg(feature = "servers")]
 pub(crate) use definition::vary;
 pub use definition::{
     client_libraries, control_spec, deviations, effective_scenario, handler, manifest, model,
@@ -25,7 +21,6 @@ pub(crate) use definition::{
 };
 pub use loading::load::load;
 pub(crate) use loading::load::load_source;
-#[cfg(feature = "servers")]
 pub(crate) use loading::{
     discover::nearest_pins, load::load_texts, load::load_with_notes, load::read_text, notation,
     option_values::respell_options, partial::KnownFolder, service_file,

@@ -63,7 +63,6 @@ pub(crate) fn race_of(
 }
 
 /// What must change in the plan before a unit has its verdict.
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) enum Pending {
     /// Empty if it only waits for an overlap.
     Witnesses(Vec<WitnessRun>),

@@ -120,14 +120,12 @@ pub(crate) fn failed_cells(evidence: RunEvidence<'_>, cells: &[Cell]) -> BTreeSe
 }
 
 /// Whether any fault-free run of the plan fails, so that faults would show nothing more.
-#[cfg(feature = "servers")]
 pub(crate) fn fails_without_faults(evidence: RunEvidence<'_>) -> bool {
     let units = judge_units(evidence, Unit::is_reference);
     units.values().any(|unit| super::fault_free::failure_of(unit, &units).is_some())
 }
 
 /// The report of one cell. Loads only the histories of those units.
-#[cfg(feature = "servers")]
 pub(crate) fn judge_cell(evidence: RunEvidence<'_>, cell: &Cell) -> super::CellReport {
     let unit_ids = BTreeSet::from_iter(cell.unit_ids());
     let units = judge_units(evidence, |unit| unit_ids.contains(&unit.id));
@@ -135,7 +133,6 @@ pub(crate) fn judge_cell(evidence: RunEvidence<'_>, cell: &Cell) -> super::CellR
 }
 
 /// The report of each cell, before the trials of a scenario are combined.
-#[cfg(feature = "servers")]
 pub(crate) fn judge_trials(evidence: RunEvidence<'_>) -> Vec<CellReport> {
     let RunEvidence { plan, run, .. } = evidence;
     let subject_ids = BTreeSet::from_iter(plan.cells.iter().flat_map(|cell| cell.subject_ids()));

@@ -60,7 +60,6 @@ pub(super) fn judge<'a>(
 }
 
 /// The symptoms of a script's violations, and its anomalies. Empty for another kind of unit.
-#[cfg(feature = "servers")]
 pub(crate) fn diagnose(unit: &Unit, history: &History) -> promises::Diagnosis {
     let Some(script) = unit.script() else { return promises::Diagnosis::default() };
     promises::Diagnosis::of(&model_setup(unit, script, history), script, history)

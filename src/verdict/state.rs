@@ -164,7 +164,6 @@ fn judge_failed_requests<'a>(
 }
 
 /// The requests that further fault-free runs must leave out, before the unit can be judged.
-#[cfg(feature = "servers")]
 pub(crate) fn needs_runs_without(
     unit: &Unit,
     source: HistorySource<'_>,

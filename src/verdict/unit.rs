@@ -339,7 +339,6 @@ impl<'a> JudgedUnit<'a> {
     }
 
     /// Whether the subject stalled or failed, even if its evidence is invalid.
-    #[cfg(feature = "servers")]
     pub(super) fn has_symptom(&self) -> bool {
         self.stalled.is_some() || !self.failures(&BTreeSet::new()).is_empty()
     }

@@ -45,7 +45,6 @@ pub struct EventIndex {
 
 impl EventIndex {
     /// Also recognises messages by the ids that an API has generated.
-    #[cfg(feature = "servers")]
     pub(crate) fn follow(&mut self, ids: Arc<GeneratedIds>) {
         self.generated_ids = Some(ids);
     }

@@ -1,7 +1,6 @@
 //! Splits Kafka, Pulsar and PostgreSQL traffic into frames, and finds the events in each frame.
 //! The proxy uses this to inject a fault at a particular frame.
 
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod catalog;
 mod classify;
 pub(crate) mod compression;
@@ -9,16 +8,12 @@ mod dissector;
 mod error;
 mod event_filter;
 mod event_index;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod generated_ids;
 mod kafka;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod name_use;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod operation;
 pub(crate) mod postgres;
 pub(crate) mod primitives;
-#[cfg(feature = "servers")]
 pub(crate) mod publish;
 pub(crate) mod pulsar;
 pub(crate) mod refusal;
@@ -34,20 +29,16 @@ pub(crate) use dissector::{Dissector, FrameLength, ParsedFrame, Rewrite, is_tls_
 pub use error::BrokerError;
 pub(crate) use error::ErrorInjection;
 use error::Failure;
-#[cfg(feature = "servers")]
 pub(crate) use error::possible_error;
 pub(crate) use event_filter::EventFrameFilter;
 pub use event_index::EventIndex;
 pub(crate) use kafka::api_name as kafka_api_name;
-#[cfg(feature = "servers")]
 pub(crate) use kafka::group_timeouts_ms;
 use operation::InterceptedFrame;
 pub use postgres::SqlError;
-#[cfg(feature = "servers")]
 pub(crate) use postgres::changes_schema;
 pub(crate) use postgres::event_ids::find_events;
 pub use pulsar::batch;
-#[cfg(feature = "servers")]
 pub(crate) use pulsar::protobuf;
 
 use crate::names::ServerKind;
@@ -353,7 +344,6 @@ impl ConnectionParser {
         self.dissector.deny(request)
     }
 
-    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn has_open_work(&self) -> bool {
         self.state == ParserState::Parsing && self.dissector.has_open_work()
     }

@@ -27,7 +27,6 @@ pub(crate) fn request_kinds(server: ServerKind) -> &'static [&'static str] {
     }
 }
 
-#[cfg(feature = "servers")]
 pub(crate) fn is_possible_for(request: &Frame) -> bool {
     Refusal::of(request).is_some()
 }

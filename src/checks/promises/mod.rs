@@ -4,7 +4,6 @@
 //! therefore fails only if no order of events within those intervals would keep the promise.
 
 mod acks;
-#[cfg(feature = "servers")]
 mod anomalies;
 mod calls;
 mod clients;
@@ -28,13 +27,11 @@ mod triggers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-#[cfg(feature = "servers")]
 pub(crate) use self::anomalies::{Anomaly, Diagnosis};
 pub(crate) use self::share_groups::ShareGroup;
 use self::sources::Source;
 use self::symptom::Results;
 pub(crate) use self::symptom::Symptom;
-#[cfg(feature = "servers")]
 pub(crate) use self::symptom::SymptomKind;
 use self::trace::Trace;
 use super::finding::{Tally, format_count};

@@ -31,7 +31,6 @@ pub(super) fn redriven_events(history: &History) -> BTreeSet<String> {
 
 impl StateSpec {
     /// Presents each of the `dead_letter_tables` like a DLQ topic, with one message for each event.
-    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn mark_dead_letter_tables(&self, mut tables: Vec<Table>) -> Vec<Table> {
         let as_message = |event: String| Row {
             values: BTreeMap::from([(String::from("event"), event.clone())]),

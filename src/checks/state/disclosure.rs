@@ -4,8 +4,6 @@
 //! the originals of the digests that its comparison needs, including those in the fault-free runs:
 //! times that vary, and the values that a finding shows. Judging puts them back before it compares.
 
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::changes::RowChange;

@@ -43,7 +43,6 @@ pub(crate) struct Outcome<'a> {
     pub examination: Examination,
     pub attribution: EventAttribution,
     /// If it is undecided, the requests that a further pair should leave out.
-    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub needs_runs_without: Option<Requests>,
 }
 

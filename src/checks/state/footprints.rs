@@ -17,7 +17,6 @@ pub(crate) fn of(history: &History) -> impl Iterator<Item = &Footprint> {
 }
 
 /// The longest time for which the service rested in the middle of an event's work.
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) fn longest_pause(history: &History) -> Duration {
     let pauses_us = of(history).map(|footprint| footprint.longest_pause_us);
     Duration::from_micros(pauses_us.max().unwrap_or(0))

@@ -4,10 +4,8 @@
 mod attempts;
 mod bad_message;
 pub(crate) mod batching;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod changes;
 mod comparison;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 mod data_keys;
 pub(crate) mod dead_letters;
 mod diff;
@@ -15,7 +13,6 @@ pub(crate) mod disclosure;
 #[cfg(test)]
 mod disclosure_tests;
 mod doubts;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod error_topics;
 pub(crate) mod expectations;
 mod extra_rows;
@@ -28,11 +25,9 @@ mod kinds;
 mod message_tests;
 mod metadata;
 pub(crate) mod order;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod ownership;
 pub(crate) mod pending;
 pub(crate) mod questions;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod races;
 mod references;
 #[cfg(test)]
@@ -52,7 +47,6 @@ mod table_topics;
 mod tests;
 mod timed_columns;
 mod times;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod totals;
 mod vanished;
 mod versions;

@@ -183,7 +183,6 @@ impl StateSpec {
     }
 
     /// A hash of a table's rows in any order, without its clocks and ignored columns.
-    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn fingerprint(&self, table: &Table) -> String {
         let mut left_out = table.clocks.clone();
         left_out.extend(self.ignore.iter().filter_map(|name| table.resolve_selector(name)));

@@ -128,7 +128,6 @@ pub struct Delivery {
 }
 
 impl Delivery {
-    #[cfg(feature = "servers")]
     pub(crate) fn is_in_partition_of(&self, other: &Self) -> bool {
         self.partition == other.partition && self.position.topic == other.position.topic
     }

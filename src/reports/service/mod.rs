@@ -30,7 +30,6 @@ mod stall;
 mod tests;
 
 use self::changes::Changes;
-#[cfg(feature = "servers")]
 pub(crate) use self::discovered::Discovered;
 use self::evidence::ScenarioEvidence;
 use self::facts::ServiceFacts;

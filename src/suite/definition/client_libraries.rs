@@ -55,7 +55,6 @@ impl ClientLibraries {
     }
 
     /// Like `add_manifest`, but a library that is already known keeps its options.
-    #[cfg(feature = "servers")]
     pub(crate) fn add_fallback_manifest(&mut self, mut manifest: WorkerManifest) {
         for client in manifest.clients.values_mut() {
             if self.0.contains_key(&client.library) {
@@ -66,7 +65,6 @@ impl ClientLibraries {
     }
 
     /// Marks the libraries of a manifest as selected. The manifest must have been added.
-    #[cfg(feature = "servers")]
     pub(crate) fn mark_selected(&mut self, manifest: &WorkerManifest) {
         for name in manifest.libraries() {
             if let Some(library) = self.0.get_mut(name) {

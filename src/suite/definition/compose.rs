@@ -1,7 +1,5 @@
 //! The `compose` key of a program, which takes it from a service of a Compose file.
 
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,5 @@
 //! A program that changes its version during a unit, for `try --against`.
 
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
-
 use serde::{Deserialize, Serialize};
 
 use super::program::ProgramSpec;

@@ -1,7 +1,5 @@
 //! The `http` key of a program: the recording endpoints that replace the APIs that it calls.
 
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -30,10 +30,8 @@ pub(crate) mod request;
 pub(super) mod script;
 mod server_image;
 pub(crate) mod server_pin;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod template;
 mod variant;
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod vary;
 pub mod version_range;
 pub mod vocabulary;

@@ -228,13 +228,11 @@ pub(crate) struct RawHeader {
 
 impl SampleMessage {
     /// Whether its value comes from the program's `message`.
-    #[cfg(feature = "servers")]
     pub(crate) fn lacks_value(&self) -> bool {
         self.value.is_none() && self.base64.is_none() && !self.null_value
     }
 
     /// Pulsar's compaction also takes an empty value for a deletion.
-    #[cfg(feature = "servers")]
     pub(crate) fn is_tombstone(&self) -> bool {
         self.null_value || self.value.as_deref() == Some("")
     }
@@ -278,7 +276,6 @@ fn samples_error(samples: &[SampleMessage]) -> Option<String> {
 }
 
 /// Reads a program's `samples_file`.
-#[cfg(feature = "servers")]
 pub(crate) fn read_samples_file(file: &str) -> Result<Vec<SampleMessage>, String> {
     let invalid = |problem: String| format!("cannot read `samples_file` {file}: {problem}");
     let bytes = std::fs::read(file).map_err(|error| invalid(error.to_string()))?;
@@ -292,7 +289,6 @@ pub(crate) fn read_samples_file(file: &str) -> Result<Vec<SampleMessage>, String
 
 /// The sample of the n-th event, and the event whose id it carries. Events cycle through the
 /// samples, and each round has ids of its own.
-#[cfg(feature = "servers")]
 pub(crate) fn sample_for_event(
     samples: &[SampleMessage],
     ordinal: u32,

@@ -4,8 +4,6 @@
 //! The digest is separate from that of `program_inputs`, so that it can also be computed for an
 //! older plan, which has the arguments but not the other inputs.
 
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
-
 use serde_json::json;
 
 use super::program::ProgramSpec;

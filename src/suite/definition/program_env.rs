@@ -1,7 +1,5 @@
 //! The variables that every program gets, unless its `unset_env` turns them off.
 
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
-
 use std::collections::BTreeMap;
 
 use super::program::ProgramSpec;

@@ -1,8 +1,6 @@
 //! Keeps a service's messages and the values of its variables out of a saved plan. Judging needs
 //! neither, so the plan has `{suite:DIGEST}` in their place, and `rerun` reads them from the suite.
 
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
-
 use serde_json::json;
 
 use super::program::{ProgramSpec, SampleMessage};

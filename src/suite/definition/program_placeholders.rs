@@ -2,7 +2,6 @@
 
 use super::program::ProgramSpec;
 use super::request::RequestLine;
-#[cfg(feature = "servers")]
 use super::template::{self, TIME_PLACEHOLDERS};
 use super::template::{COMMAND_PLACEHOLDERS, MESSAGE_PLACEHOLDERS, REGISTRY};
 
@@ -58,7 +57,6 @@ impl ProgramSpec {
     }
 
     /// The templates of its messages, as far as they are not in a `samples_file`.
-    #[cfg(feature = "servers")]
     fn message_texts(&self) -> impl Iterator<Item = &String> {
         let of_samples = self.samples.iter().flat_map(|sample| sample.texts());
         self.message.iter().chain(&self.poison).chain(of_samples)
@@ -68,7 +66,6 @@ impl ProgramSpec {
         self.request_lines().chain(self.request_headers.values())
     }
 
-    #[cfg(feature = "servers")]
     pub(crate) fn fill_registry(&mut self) {
         let Some(url) = self.registry.clone() else { return };
         let fill = |text: &mut String| {
@@ -80,7 +77,6 @@ impl ProgramSpec {
         self.request_lines_mut().for_each(fill);
     }
 
-    #[cfg(feature = "servers")]
     pub(crate) fn uses_message_time(&self) -> bool {
         let texts = self.message_texts().chain(self.request_texts());
         texts.flat_map(|text| template::names(text)).any(|name| TIME_PLACEHOLDERS.contains(&name))

@@ -1,7 +1,5 @@
 //! The HTTP requests that the runner sends to a service: its events, and those that prepare it.
 
-#![cfg_attr(not(feature = "servers"), allow(dead_code))]
-
 use std::fmt;
 
 use super::program::ProgramSpec;

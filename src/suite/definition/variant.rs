@@ -2,11 +2,9 @@
 //! `{LIBRARY.version}` placeholders. Two versions of a library therefore never share a build.
 
 use std::collections::BTreeSet;
-#[cfg(feature = "servers")]
 use std::path::Path;
 
 use crate::names::BrokerKind;
-#[cfg(feature = "servers")]
 use crate::suite::manifest::ClientReleases;
 use crate::suite::manifest::{ClientManifest, OtherVersion, WorkerManifest};
 use crate::suite::problem::closest_match;
@@ -34,7 +32,6 @@ impl WorkerManifest {
     }
 
     /// The variant with this client version, if it is listed or in the supported range.
-    #[cfg(feature = "servers")]
     pub(crate) fn pinned_variant(
         &self,
         name: &str,
@@ -64,7 +61,6 @@ impl WorkerManifest {
     }
 
     /// The client that must be resolved before this variant is built.
-    #[cfg(feature = "servers")]
     pub(crate) fn unresolved_client(&self) -> Option<(&ClientManifest, &ClientReleases)> {
         self.clients.values().find_map(|client| {
             let releases = client.releases.as_ref()?;

@@ -203,7 +203,6 @@ pub(super) fn validate(
 
 /// Parses a YAML file of a user's client options. The error is only a line number, if the parser
 /// has one, because its message could quote a credential.
-#[cfg(feature = "servers")]
 pub(crate) fn parse_settings(text: &str) -> Result<serde_json::Value, Option<u64>> {
     crate::suite::parse::from_yaml(text)
         .map_err(|error| error.location().map(|location| location.line()))

@@ -55,7 +55,6 @@ impl Workload {
         self.attributes.iter().any(|rule| rule.has == attribute)
     }
 
-    #[cfg(feature = "servers")]
     pub(crate) fn has(&self, ordinal: u32, attribute: PublishAttribute) -> bool {
         self.attributes_of(ordinal).any(|own| own == attribute)
     }

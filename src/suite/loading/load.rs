@@ -113,7 +113,6 @@ pub(super) fn load_found(search: Search) -> (LoadedFiles, Vec<String>) {
 }
 
 /// Reads generated files, given as name and text. They have no includes.
-#[cfg(feature = "servers")]
 pub(crate) fn load_texts(files: &[(&str, &str)]) -> LoadedFiles {
     let loaded = LoadedFiles { files: files.len(), ..LoadedFiles::default() };
     let mut loader = Loader { loaded, ..Loader::default() };

@@ -9,7 +9,6 @@ mod lookalikes;
 pub(crate) mod notation;
 pub(super) mod option_values;
 pub(crate) mod parse;
-#[cfg(feature = "servers")]
 pub(super) mod partial;
 pub mod problem;
 mod recovery;

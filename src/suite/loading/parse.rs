@@ -55,14 +55,12 @@ pub(in crate::suite) fn from_yaml<T: DeserializeOwned>(text: &str) -> Result<T, 
 }
 
 /// Parses YAML or JSON. Unlike `serde_json`, it rejects duplicate keys.
-#[cfg(feature = "servers")]
 pub(crate) fn parse_document<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     from_yaml(text).map_err(|error| plain_message(&error))
 }
 
 /// Like `parse_document`, but an error names its line and that line's key. The rest of the line is
 /// not shown, because it could hold a credential.
-#[cfg(feature = "servers")]
 pub(crate) fn parse_document_with_line<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     from_yaml(text).map_err(|error| {
         let message = plain_message(&error);
@@ -78,7 +76,6 @@ pub(crate) fn parse_document_with_line<T: DeserializeOwned>(text: &str) -> Resul
     })
 }
 
-#[cfg(feature = "servers")]
 pub(crate) fn to_yaml<T: serde::Serialize>(value: &T) -> Result<String, String> {
     serde_saphyr::to_string(value).map_err(|error| error.to_string())
 }

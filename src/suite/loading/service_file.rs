@@ -1,6 +1,5 @@
 //! Recognises service files, which hold the options of `try` and `chaos`. `cli` reads their keys.
 
-#[cfg(feature = "servers")]
 use std::path::{Path, PathBuf};
 
 /// Compared exactly, because Kubernetes has `kind: Service`.
@@ -40,7 +39,6 @@ pub(crate) enum DeclaredKind {
     Unknown,
 }
 
-#[cfg(feature = "servers")]
 pub(crate) fn declared_kind(path: &Path) -> DeclaredKind {
     let text = super::load::read_text(path, "").unwrap_or_default();
     let kinds = declared_kinds(&text);
@@ -56,7 +54,6 @@ pub(crate) fn declared_kind(path: &Path) -> DeclaredKind {
 }
 
 /// The service files among these files and below these directories.
-#[cfg(feature = "servers")]
 pub(crate) fn find(paths: &[PathBuf]) -> Vec<PathBuf> {
     let files = super::discover::search(paths).files.into_iter().map(|file| file.path);
     files.filter(|path| declared_kind(path) == DeclaredKind::Service).collect()

@@ -5,7 +5,6 @@ mod enclosing;
 mod normalize;
 mod render;
 mod spelling;
-#[cfg(feature = "servers")]
 mod untyped;
 
 use std::cmp::Ordering;
@@ -15,7 +14,6 @@ use std::ops::Range;
 pub(in crate::suite) use enclosing::{Enclosing, Entry, IncompleteMapping};
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::Spanned;
-#[cfg(feature = "servers")]
 pub(crate) use untyped::YamlValue;
 
 use crate::suite::expand::MappedText;

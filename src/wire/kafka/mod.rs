@@ -8,7 +8,6 @@ mod failure;
 mod leader_response;
 mod metadata;
 mod names;
-#[cfg(feature = "servers")]
 pub(super) mod publish;
 mod record;
 mod response;
@@ -108,7 +107,6 @@ pub(super) fn response_id(frame_start: &[u8]) -> Option<u32> {
 
 /// The timeouts with which a consumer joins its group: that of its session, if the client chooses
 /// it, and that of a rebalance, which most clients set to the longest time between two polls.
-#[cfg(feature = "servers")]
 pub(crate) fn group_timeouts_ms(request: &[u8]) -> Option<Vec<u32>> {
     let (api, _, rest) = split_request(request)?;
     names::group_timeouts_ms(api, rest)

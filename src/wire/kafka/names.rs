@@ -89,7 +89,6 @@ fn join_group(body: &mut BodyReader<'_>) -> Option<Vec<NameUse>> {
 }
 
 /// A heartbeat has -1 for a timeout that has not changed.
-#[cfg(feature = "servers")]
 pub(super) fn group_timeouts_ms(api: Api, rest: &[u8]) -> Option<Vec<u32>> {
     let body = &mut BodyReader::of_request(api, rest)?;
     body.string()?; // group

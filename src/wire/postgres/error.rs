@@ -52,7 +52,6 @@ impl SqlError {
         }
     }
 
-    #[cfg(feature = "servers")]
     pub(crate) fn is_possible_for(request: &Frame) -> bool {
         failing_request(request).is_some()
     }

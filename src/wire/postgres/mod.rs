@@ -80,7 +80,6 @@ pub(super) fn is_background(kind: &str) -> bool {
 }
 
 /// Whether a frame carries SQL that may change the schema.
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) fn changes_schema(frame: &Frame) -> bool {
     let mut strings = frame.bytes.get(5..).unwrap_or_default().split(|byte| *byte == 0);
     let sql = match frame.kind.split('+').next() {
@@ -104,7 +103,6 @@ pub(super) struct PostgresDissector {
 }
 
 /// The server process that a `BackendKeyData` message announces.
-#[cfg(feature = "servers")]
 pub(crate) fn backend_pid(frame: &Frame) -> Option<i32> {
     let body = frame.bytes.get(5..).filter(|_| frame.kind == "BackendKeyData")?;
     body.first_chunk().copied().map(i32::from_be_bytes)

@@ -8,7 +8,6 @@ mod failure;
 mod names;
 mod operations;
 pub(crate) mod protobuf;
-#[cfg(feature = "servers")]
 pub(super) mod publish;
 mod settings;
 
@@ -208,7 +207,6 @@ pub(crate) fn parse_command(frame: &[u8]) -> Option<(u64, Vec<Field<'_>>, &[u8])
     Some((command_type, body, rest))
 }
 
-#[cfg(feature = "servers")]
 pub(crate) fn is_cumulative_ack(frame: &[u8]) -> bool {
     let Some((ACK, body, _)) = parse_command(frame) else { return false };
     varint_field(&body, 2) == Some(CUMULATIVE_ACK)
@@ -240,7 +238,6 @@ fn named_resources(command_type: u64, body: &[Field<'_>]) -> Vec<Resource> {
 }
 
 /// A subscription whose type keeps the order of each key.
-#[cfg(feature = "servers")]
 pub(crate) struct OrderedSubscription {
     pub name: String,
     /// Whether the broker refuses a second consumer.
@@ -248,7 +245,6 @@ pub(crate) struct OrderedSubscription {
 }
 
 /// Returns `None` unless the request is a `Subscribe` with such a type.
-#[cfg(feature = "servers")]
 pub(crate) fn ordered_subscription(request: &[u8]) -> Option<OrderedSubscription> {
     const EXCLUSIVE: u64 = 0;
     const SHARED: u64 = 1;
@@ -329,7 +325,6 @@ impl PayloadCompression {
         }
     }
 
-    #[cfg(feature = "servers")]
     fn is_compressed(self) -> bool {
         self.codec != 0
     }

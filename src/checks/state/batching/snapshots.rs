@@ -16,7 +16,6 @@ type RowsByKey<'a> = BTreeMap<&'a String, Vec<&'a Row>>;
 
 /// Orders the rows of each database table by an integer primary key, or else by its first time
 /// column. That is impossible once they are concealed.
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) fn sort_by_insertion(tables: &mut [Table]) {
     for table in tables.iter_mut().filter(|table| table.kind == TableKind::Database) {
         let Table { rows: Some(rows), primary_key, columns, clocks, .. } = table else { continue };

@@ -65,7 +65,6 @@ enum Risk {
 
 impl Risk {
     /// `--deny all` keeps the risks of 0.4.0, so that an upgrade does not fail a pipeline.
-    #[cfg(feature = "servers")]
     pub(crate) fn is_denied_by_all(self) -> bool {
         self <= Self::IdleExit
     }

@@ -27,7 +27,6 @@ impl Order {
 
     /// The sum of the terms, if it breaks the order. The library's defaults are unknown, so an
     /// option that is not set breaks nothing. Neither does a bound of 0, which turns a limit off.
-    #[cfg(feature = "servers")]
     pub(crate) fn excess(&self, options: &super::Options) -> Option<u64> {
         let value = |name: &String| options.get(name)?.parse::<u64>().ok();
         let bound = value(&self.bound).filter(|bound| *bound > 0)?;

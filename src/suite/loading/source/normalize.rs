@@ -38,7 +38,6 @@ impl SourceFile {
     }
 
     /// The keys that a scenario omits, as paths, with their default values in flow style.
-    #[cfg(feature = "servers")]
     pub(crate) fn applied_defaults(&self, scenario_index: usize) -> Vec<(String, String)> {
         use super::Step;
 
@@ -160,7 +159,6 @@ impl Node {
         }
     }
 
-    #[cfg(feature = "servers")]
     fn collect_defaults(&self, path: &str, defaults: &mut Vec<(String, String)>) {
         match &self.shape {
             Shape::List(items) => {
