@@ -39,15 +39,17 @@ pub(in crate::run) fn on_database_frame(
     }
     let must_wait = match statements::describe(meaning) {
         Some(statement) => gate_of(context).on_statement(event, process, &statement),
-        None => takes_snapshot(frame) && gate_of(context).awaits_turn(event, process),
+        None => may_take_snapshot(frame) && gate_of(context).awaits_turn(event, process),
     };
     must_wait.then(|| injection(ProxyAction::Pause))
 }
 
-/// PostgreSQL takes a query's snapshot before its `Execute`. If only that waited for its turn, a
-/// witness run would read stale rows, and so repeat the race that it must rule out.
-fn takes_snapshot(frame: &Frame) -> bool {
-    frame.kind == "Parse" || frame.kind == "Bind"
+/// A request can take a snapshot without reading a table: PostgreSQL's `Bind` or `SELECT 1`,
+/// MySQL's `WITH CONSISTENT SNAPSHOT` and Redis's `WATCH`. Unless it waits for its turn too, a
+/// witness run repeats the race that it must rule out.
+fn may_take_snapshot(frame: &Frame) -> bool {
+    let kinds = ["Parse", "Bind", "Query", "Query+Begin", "Execute", "Command"];
+    kinds.contains(&frame.kind.as_str())
 }
 
 /// Each instance usually has one event of the pair. Ids decide only otherwise, because two messages
