@@ -24,6 +24,9 @@ pub struct Checkpoint {
     pub(crate) statements: Vec<(u32, String)>,
     /// The event of each commit that followed a write.
     pub(crate) commits: Vec<u32>,
+    /// In a witness run, an event lost its turn after a read, and committed after the other event.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_split_transaction: bool,
     /// Empty in a run of which only the final state is compared.
     pub(crate) tables: Vec<Table>,
     /// The readable values that a finding shows, by their digests in other runs.

@@ -64,6 +64,8 @@ pub(crate) enum Undecided {
     NeverHeld,
     #[error("no second event of a pair sent a statement while the first was held")]
     NeverOverlapped,
+    #[error("a witness run could not keep the transactions of a pair apart")]
+    SplitWitness,
     #[error(
         "the same events, one at a time and in the same order, leave different rows in {0}; if the \
          service chooses them at random, check them with `expect`, and add the table to `ignore`"
@@ -288,6 +290,11 @@ impl Search<'_> {
                 explanation.pairs = self.explanation_up_to(step + 1).pairs;
                 break;
             };
+            // Such a run may have repeated the race.
+            let witness = self.witnesses.load(in_turns)?;
+            if checkpoints(&witness).get(step).is_some_and(|pair| pair.has_split_transaction) {
+                return Err(Undecided::SplitWitness);
+            }
             schedule = in_turns.clone();
         }
         Ok(Path::Complete(explanation))

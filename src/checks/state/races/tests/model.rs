@@ -250,6 +250,7 @@ pub(super) struct Service {
     pub(super) histories: BTreeMap<String, Result<History, String>>,
     /// Those that it has run.
     pub(super) witnesses: Vec<WitnessRun>,
+    pub(super) misses_turns: bool,
 }
 
 impl Service {
@@ -264,7 +265,13 @@ impl Service {
         }
         let references = REFERENCES.map(String::from).to_vec();
         let spec = StateSpec { references, witness: true, ..StateSpec::default() };
-        Self { handler: handler.to_vec(), spec, histories, witnesses: Vec::new() }
+        Self {
+            handler: handler.to_vec(),
+            spec,
+            histories,
+            witnesses: Vec::new(),
+            misses_turns: false,
+        }
     }
 
     pub(super) fn source(&self) -> HistorySource<'_> {
@@ -315,6 +322,8 @@ impl Service {
             match schedule.turns_of(events) {
                 Some(turns) => {
                     run.step(events, &Vec::from_iter(turns.iter().copied().map(Action::Commit)));
+                    let step = run.checkpoints.last_mut().expect("a step");
+                    step.has_split_transaction = self.misses_turns;
                 }
                 None => run.serial_step(events),
             }

@@ -141,6 +141,14 @@ fn transactions_that_take_turns_are_a_risk() {
 }
 
 #[test]
+fn a_witness_with_a_split_transaction_excuses_nothing() {
+    let mut service = Service::new(&SAGA);
+    service.misses_turns = true;
+    let overlap = service.overlap(&IN_TURNS);
+    assert_eq!(judge(&mut service, &overlap), Err(Undecided::SplitWitness));
+}
+
+#[test]
 fn turns_do_not_excuse_a_lost_update_within_a_transaction() {
     let actions = [Read(2), Commit(1), Commit(2), Commit(2), Commit(1)];
     assert!(race_of(&SAGA, &actions).tables().contains(&String::from("totals")));

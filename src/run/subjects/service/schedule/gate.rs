@@ -23,6 +23,7 @@ pub(in crate::run) struct Gate {
     pub(super) turns: VecDeque<u32>,
     pub(super) statements: Vec<(u32, String)>,
     pub(super) commits: Vec<u32>,
+    pub(super) has_split_transaction: bool,
 }
 
 #[derive(Debug, Default)]
@@ -36,6 +37,10 @@ struct EventState {
     /// The place in `commits` of a released COMMIT. The event that waited for its locks can get
     /// its own response first.
     commit_index: Option<usize>,
+    /// Since its latest commit.
+    has_read: bool,
+    /// The number of commits when it lost its turn after a read.
+    interrupted_at: Option<usize>,
     paused: Option<Process>,
 }
 
@@ -69,6 +74,7 @@ impl Gate {
         state.is_committing |= point.is_some_and(|point| point.is_commit);
         state.is_at_commit = statement.commits && !statement.writes;
         state.commit_index = None;
+        state.has_read |= statement.reads;
         state.statements += 1;
         let is_held = index == 0 && point.is_some_and(|point| Some(point.number) == self.hold);
         if is_held {
@@ -89,10 +95,22 @@ impl Gate {
         true
     }
 
+    /// Ends a turn without a commit. The event may have finished, or only be slow.
+    pub(super) fn skip_turn(&mut self) {
+        let turn = self.turns.pop_front();
+        let state = self.events.iter_mut().find(|state| Some(state.event) == turn);
+        if let Some(state) = state.filter(|state| state.has_read) {
+            state.interrupted_at.get_or_insert(self.commits.len());
+        }
+    }
+
     /// The server has confirmed a commit.
     pub(super) fn on_commit(&mut self, event: u32) {
         let Some(state) = self.events.iter_mut().find(|state| state.event == event) else { return };
         if take(&mut state.is_committing) {
+            state.has_read = false;
+            self.has_split_transaction |=
+                state.interrupted_at.take().is_some_and(|count| count < self.commits.len());
             self.commits.insert(state.commit_index.take().unwrap_or(self.commits.len()), event);
             if self.turns.front() == Some(&event) {
                 self.turns.pop_front();
@@ -163,6 +181,23 @@ mod tests {
             }
             gate.on_commit(1);
             assert_eq!(gate.commits, expected);
+        }
+    }
+
+    #[test]
+    fn a_skipped_turn_splits_a_transaction_only_between_its_read_and_its_commit() {
+        for (before, after, is_split) in
+            [("read", "write, commit", true), ("read", "commit", false), ("write", "commit", false)]
+        {
+            let mut gate = Gate::new(&[1, 2], None, BTreeSet::new());
+            gate.turns.extend([1, 2]);
+            send(&mut gate, 1, before);
+            gate.skip_turn();
+            for (event, text) in [(2, "write, commit"), (1, after)] {
+                assert!(!send(&mut gate, event, text));
+                gate.on_commit(event);
+            }
+            assert_eq!(gate.has_split_transaction, is_split, "{before}; {after}");
         }
     }
 

@@ -118,6 +118,7 @@ impl ScheduledRun<'_> {
             hold,
             statements: if context.unit.is_overlap() { gate.statements } else { Vec::new() },
             commits: gate.commits,
+            has_split_transaction: gate.has_split_transaction,
             tables: if self.schedule.has_pairs() { self.snapshot().await? } else { Vec::new() },
             ..Checkpoint::default()
         })
@@ -187,7 +188,7 @@ impl ScheduledRun<'_> {
             let is_unused = self.expectations.is_turn_unused(since_turn.span(context));
             let mut gate = gate_of(context);
             if is_unused && gate.turns.len() == remaining {
-                gate.turns.pop_front();
+                gate.skip_turn();
             }
             if gate.turns.len() < remaining || !are_delivered {
                 remaining = gate.turns.len();
