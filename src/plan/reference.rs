@@ -106,6 +106,11 @@ impl Unit {
         history_path(&self.id, self.is_scaled() || self.workload.events >= COMPRESS_FROM_EVENTS)
     }
 
+    /// Whether its history is compressed although its reports can list every event.
+    pub(crate) fn is_small_volume(&self) -> bool {
+        self.is_scaled() && self.workload.events < COMPRESS_FROM_EVENTS
+    }
+
     /// The same unit with the small workload that it is scaled from, if there is one.
     pub(crate) fn scaled_down(&self) -> Cow<'_, Self> {
         let Some(size) = self.state_check().and_then(|spec| spec.scaled_from) else {

@@ -41,8 +41,12 @@ pub(crate) fn judge_with_notes(
     let units = judge_units(evidence, |_| true);
     let trials = plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect();
     let (planned, mut cells, old_versions) = against::combine(&plan.cells, trials);
+    let has_many_events = |id: &str| {
+        source.compressed_file(id).is_some()
+            && !plan.units.iter().any(|unit| unit.id == id && unit.is_small_volume())
+    };
     for cell in &mut cells {
-        if cell.histories.iter().any(|history| source.compressed_file(&history.unit).is_some()) {
+        if cell.histories.iter().any(|history| has_many_events(&history.unit)) {
             truncate_event_lists(cell);
         }
     }
