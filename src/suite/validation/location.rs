@@ -1,5 +1,7 @@
 //! A key or value in a YAML file, at which a problem can be reported.
 
+use crate::suite::LoadedFiles;
+use crate::suite::model::Scenario;
 use crate::suite::problem::Problem;
 use crate::suite::rule::Rule;
 use crate::suite::source::{SourceFile, YamlPath};
@@ -14,6 +16,21 @@ pub(super) struct Location<'a> {
 impl<'a> Location<'a> {
     pub(super) fn root(source: &'a SourceFile) -> Self {
         Self { source, route: YamlPath::default() }
+    }
+
+    pub(super) fn scenarios(loaded: &'a LoadedFiles) -> impl Iterator<Item = (Self, &'a Scenario)> {
+        loaded.scenarios().map(|(suite, index, scenario)| {
+            (Self::root(&suite.source).key("scenarios").item(index), scenario)
+        })
+    }
+
+    /// The values of the list under `key`, each with its location.
+    pub(super) fn items<T>(
+        &self,
+        key: &str,
+        values: impl IntoIterator<Item = T>,
+    ) -> Vec<(Self, T)> {
+        (0..).map(|index| self.key(key).item(index)).zip(values).collect()
     }
 
     /// The value under `key`.

@@ -7,7 +7,9 @@ use jiff::civil::Date;
 
 use crate::checks::{CHECKS, CheckSpec, PinSubject, check_names, promises};
 use crate::names::ServerKind;
-use crate::suite::deviations::{DeviationSpec, ScenarioDeviationSpec};
+use crate::suite::deviations::{
+    AffectedVersions, DeviationSpec, ScenarioDeviationSpec, VersionSpecificChecks,
+};
 use crate::suite::model::Scenario;
 use crate::suite::pins::compile_glob;
 use crate::suite::problem::{Problem, suggest};
@@ -180,37 +182,38 @@ pub(super) fn validate_versions(
 pub fn validate_expiry_dates(loaded: &LoadedFiles, today: Date) -> Vec<Problem> {
     let latest = today.saturating_add(MAX_EXPIRY_YEARS.years());
     let mut problems = Vec::new();
-    let mut validate_expiry = |location: Location, expires: &str| {
-        if parse_date(expires).is_some_and(|date| date > latest) {
+    for (location, ScenarioDeviationSpec { expires, .. }) in all_deviations(loaded) {
+        if parse_date(&expires).is_some_and(|date| date > latest) {
             let message =
                 format!("expiry date `{expires}` is more than {MAX_EXPIRY_YEARS} years away");
             problems.push(location.key("expires").problem(Rule::NeverExpires, message));
-        }
-    };
-    for (suite, scenario_index, scenario) in loaded.scenarios() {
-        let list = Location::root(&suite.source).key("scenarios").item(scenario_index).key("known");
-        for (index, known) in scenario.known.iter().enumerate() {
-            validate_expiry(list.item(index), &known.expires);
-        }
-    }
-    for yaml in &loaded.deviations {
-        let list = Location::root(&yaml.source).key("deviations");
-        for (index, deviation) in yaml.file.deviations.iter().enumerate() {
-            validate_expiry(list.item(index), &deviation.expires);
         }
     }
     problems
 }
 
+/// The deviations of all scenarios, and then those of all files.
+fn all_deviations(loaded: &LoadedFiles) -> Vec<(Location<'_>, ScenarioDeviationSpec)> {
+    let mut deviations = Vec::new();
+    for (root, scenario) in Location::scenarios(loaded) {
+        deviations.extend(root.items("known", scenario.known.iter().cloned()));
+    }
+    for yaml in &loaded.deviations {
+        let specs = yaml.file.deviations.iter().map(ScenarioDeviationSpec::from);
+        deviations.extend(Location::root(&yaml.source).items("deviations", specs));
+    }
+    deviations
+}
+
 /// A range of server versions that matches no pin could never apply.
 pub(super) fn validate_ranges_are_pinned(loaded: &LoadedFiles, problems: &mut Vec<Problem>) {
-    for (location, subject, versions) in version_ranges(loaded) {
+    for (location, affected) in version_ranges(loaded) {
         // The built-in suites also describe server versions that the user does not pin.
         if location.source.is_built_in {
             continue;
         }
-        let Some(PinSubject::Server(server)) = subject else { continue };
-        let Ok(range) = versions.parse::<VersionRange>() else { continue };
+        let Some(PinSubject::Server(server)) = affected.subject() else { continue };
+        let Ok(range) = affected.versions.parse::<VersionRange>() else { continue };
         let user_files = loaded.pins.iter().filter(|yaml| !yaml.source.is_built_in);
         let sets = user_files.flat_map(|yaml| yaml.file.sets.values());
         let mut pins: Vec<&str> =
@@ -228,25 +231,15 @@ pub(super) fn validate_ranges_are_pinned(loaded: &LoadedFiles, problems: &mut Ve
 }
 
 /// The version ranges of all deviations and `expect_for` entries, with their client or server.
-fn version_ranges(loaded: &LoadedFiles) -> Vec<(Location<'_>, Option<PinSubject>, &str)> {
+pub(super) fn version_ranges(loaded: &LoadedFiles) -> Vec<(Location<'_>, AffectedVersions)> {
     let mut ranges = Vec::new();
-    for (suite, scenario_index, scenario) in loaded.scenarios() {
-        let root = Location::root(&suite.source).key("scenarios").item(scenario_index);
-        for (index, known) in scenario.known.iter().enumerate() {
-            let location = root.key("known").item(index).key("for");
-            let affected = &known.versions_of;
-            ranges.push((location, affected.subject(), affected.versions.as_str()));
-        }
-        for (index, entry) in scenario.expect_for.iter().enumerate() {
-            let location = root.key("expect_for").item(index);
-            ranges.push((location, entry.subject(), entry.versions.as_str()));
-        }
+    for (location, deviation) in all_deviations(loaded) {
+        ranges.push((location.key("for"), deviation.versions_of));
     }
-    for yaml in &loaded.deviations {
-        for (index, deviation) in yaml.file.deviations.iter().enumerate() {
-            let location = Location::root(&yaml.source).key("deviations").item(index).key("for");
-            let affected = &deviation.versions_of;
-            ranges.push((location, affected.subject(), affected.versions.as_str()));
+    for (root, scenario) in Location::scenarios(loaded) {
+        for (location, entry) in root.items("expect_for", &scenario.expect_for) {
+            let VersionSpecificChecks { client, server, versions, .. } = entry.clone();
+            ranges.push((location, AffectedVersions { client, server, versions }));
         }
     }
     ranges
@@ -266,11 +259,8 @@ pub(super) fn validate_no_duplicates(loaded: &LoadedFiles, problems: &mut Vec<Pr
     }
     for (suite, scenario_index, scenario) in loaded.scenarios() {
         let id = scenario_id(&suite.file, scenario);
-        let list = Location::root(&suite.source).key("scenarios").item(scenario_index).key("known");
-        let mut entries: Vec<(Location, ScenarioDeviationSpec)> = Vec::new();
-        for (index, known) in scenario.known.iter().take(MAX_KNOWN).enumerate() {
-            entries.push((list.item(index), known.clone()));
-        }
+        let root = Location::root(&suite.source).key("scenarios").item(scenario_index);
+        let mut entries = root.items("known", scenario.known.iter().take(MAX_KNOWN).cloned());
         for (globs, location, deviation) in &file_deviations {
             if globs.is_match(&id) {
                 entries.push((location.clone(), ScenarioDeviationSpec::from(*deviation)));

@@ -1,6 +1,7 @@
 //! Validates the client library names in suites, deviations and pins against the worker manifests.
 //! Settings under a misspelt name would otherwise be ignored silently.
 
+use super::deviations::version_ranges;
 use crate::suite::LoadedFiles;
 use crate::suite::pins::ClientUpgradePath;
 use crate::suite::problem::{Problem, is_typo, suggest};
@@ -24,10 +25,15 @@ pub(super) fn validate(loaded: &LoadedFiles, problems: &mut Vec<Problem>) {
             }
         }
     }
+    let ranges = version_ranges(loaded);
     // A pins file can also cover workers that are not installed, so only likely typos count there.
-    let mut likely_typos = references_in_pins(loaded);
-    likely_typos.retain(|(_, name)| is_typo(name, libraries.names()));
-    for (location, name) in references_in_suites(loaded).into_iter().chain(likely_typos) {
+    let mut references = references_in_pins(loaded);
+    references.retain(|(_, name)| is_typo(name, libraries.names()));
+    references.extend(references_in_options(loaded));
+    for (location, affected) in &ranges {
+        references.extend(affected.client.as_deref().map(|name| (location.key("client"), name)));
+    }
+    for (location, name) in references {
         if libraries.get(name).is_none() {
             let message = format!("no worker provides the client library `{name}`");
             let help = suggest(name, libraries.names());
@@ -40,10 +46,8 @@ pub(super) fn validate(loaded: &LoadedFiles, problems: &mut Vec<Problem>) {
 fn client_paths(loaded: &LoadedFiles) -> Vec<(Location<'_>, &ClientUpgradePath)> {
     let mut paths = Vec::new();
     for pins in &loaded.pins {
-        let list = Location::root(&pins.source).key("client_paths");
-        for (index, path) in pins.file.client_paths.iter().enumerate() {
-            paths.push((list.item(index), &path.value));
-        }
+        let listed = pins.file.client_paths.iter().map(|path| &path.value);
+        paths.extend(Location::root(&pins.source).items("client_paths", listed));
     }
     paths
 }
@@ -63,11 +67,10 @@ fn references_in_pins(loaded: &LoadedFiles) -> Vec<(Location<'_>, &str)> {
     references
 }
 
-/// The library names in scenarios and in deviations files.
-fn references_in_suites(loaded: &LoadedFiles) -> Vec<(Location<'_>, &str)> {
+/// The library names under `client_options`.
+fn references_in_options(loaded: &LoadedFiles) -> Vec<(Location<'_>, &str)> {
     let mut references = Vec::new();
-    for (suite, scenario_index, scenario) in loaded.scenarios() {
-        let root = Location::root(&suite.source).key("scenarios").item(scenario_index);
+    for (root, scenario) in Location::scenarios(loaded) {
         for (worker, spec) in &scenario.workers {
             let options = root.key("workers").key(worker).key("client_options");
             let names = spec.value.client_options.keys();
@@ -80,21 +83,6 @@ fn references_in_suites(loaded: &LoadedFiles) -> Vec<(Location<'_>, &str)> {
                 let names = change.client_options.keys();
                 references.extend(names.map(|name| (options.name(name), name.as_str())));
             }
-        }
-        for (index, known) in scenario.known.iter().enumerate() {
-            let location = root.key("known").item(index).key("for").key("client");
-            references.extend(known.versions_of.client.as_deref().map(|name| (location, name)));
-        }
-        for (index, entry) in scenario.expect_for.iter().enumerate() {
-            let location = root.key("expect_for").item(index).key("client");
-            references.extend(entry.client.as_deref().map(|name| (location, name)));
-        }
-    }
-    for deviations in &loaded.deviations {
-        let list = Location::root(&deviations.source).key("deviations");
-        for (index, deviation) in deviations.file.deviations.iter().enumerate() {
-            let location = list.item(index).key("for").key("client");
-            references.extend(deviation.versions_of.client.as_deref().map(|name| (location, name)));
         }
     }
     references
