@@ -183,10 +183,9 @@ impl Runtime for LiveRuntime<'_> {
 /// Whether the consumer creates its Pulsar subscription. `initial_position` applies only then.
 fn client_subscribes(unit: &Unit, destination: &str) -> bool {
     let sets_position = |spec: &WorkerSpec| {
-        let options = spec.options.get(&unit.broker);
         spec.role == Role::Consumer
             && spec.destination.as_deref().is_none_or(|name| name == destination)
-            && options.is_some_and(|options| options.contains_key("initial_position"))
+            && spec.option(unit.broker, "initial_position").is_some()
     };
     unit.broker.semantics().needs_subscription
         && (is_new_group(unit) || unit.workers.values().any(sets_position))

@@ -36,17 +36,15 @@ const KAFKA_DEFAULTS: &[(&str, u64)] = &[
 /// The reference workers' default wait after a failure (`docs/worker-protocol.md`, section 9).
 const DEFAULT_BACKOFF_MS: u64 = 50;
 
-fn configured_option<'a>(
-    worker: &'a WorkerSpec,
-    broker: BrokerKind,
-    name: &str,
-) -> Option<&'a String> {
-    worker.options.get(&broker)?.get(name)
+impl WorkerSpec {
+    pub(crate) fn option(&self, broker: BrokerKind, name: &str) -> Option<&String> {
+        self.options.get(&broker)?.get(name)
+    }
 }
 
 /// A worker's option in milliseconds, or the client's default if that is known.
 pub(crate) fn option_ms(worker: &WorkerSpec, broker: BrokerKind, name: &str) -> Option<u64> {
-    match configured_option(worker, broker, name) {
+    match worker.option(broker, name) {
         Some(value) => value.trim().parse().ok(),
         None if broker == BrokerKind::Kafka => {
             KAFKA_DEFAULTS.iter().find(|(option, _)| *option == name).map(|(_, ms)| *ms)
@@ -164,7 +162,7 @@ fn kill_wait(
         return Some(ComputedWait { what: format!("kill {}: {option}", kill.id), ms });
     }
     // A restarted static member gets its partitions back at once, without a session timeout.
-    let is_static_member = configured_option(target, broker, "group.instance.id").is_some();
+    let is_static_member = target.option(broker, "group.instance.id").is_some();
     if is_static_member && kill.then == AfterKill::Restart {
         return None;
     }
@@ -223,7 +221,7 @@ fn backoff_wait(
     if worker.role != Role::Consumer || worker.handler.is_empty() {
         return None;
     }
-    let backoffs_ms: Vec<u64> = match configured_option(worker, broker, "attempt_backoff_ms") {
+    let backoffs_ms: Vec<u64> = match worker.option(broker, "attempt_backoff_ms") {
         Some(list) => list.split(',').filter_map(|ms| ms.trim().parse().ok()).collect(),
         None => vec![DEFAULT_BACKOFF_MS],
     };

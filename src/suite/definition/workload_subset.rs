@@ -3,8 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::suite::handler::EventSelector;
-use crate::suite::lint::selection_mask;
+use crate::suite::handler::{EventSelector, MAX_WORKLOAD_EVENTS};
 use crate::suite::workload::Workload;
 
 /// A subset of the workload.
@@ -63,12 +62,10 @@ pub(in crate::suite) fn first_unpublished_event<'a>(
     subsets: impl Iterator<Item = Option<&'a WorkloadSubset>>,
     workload: &Workload,
 ) -> Option<usize> {
-    let mut published = vec![false; selection_mask(&EventSelector::All, workload).len()];
+    let mut published = vec![false; workload.events.min(MAX_WORKLOAD_EVENTS) as usize];
     for selector in subsets.filter_map(first_publish_selector) {
-        for (is_published, is_selected) in
-            published.iter_mut().zip(selection_mask(&selector, workload))
-        {
-            *is_published |= is_selected;
+        for ordinal in selector.ordinals(workload, MAX_WORKLOAD_EVENTS) {
+            published[ordinal as usize - 1] = true;
         }
     }
     published.iter().position(|is_published| !is_published).map(|index| index + 1)

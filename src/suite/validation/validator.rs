@@ -11,6 +11,7 @@ use crate::spec::FaultSpec;
 use crate::suite::client_libraries::ClientLibraries;
 use crate::suite::model::{Phase, Scenario, WorkerSpec};
 use crate::suite::problem::{Problem, ProblemDetails, suggest};
+use crate::suite::program::ProgramSpec;
 use crate::suite::rule::Rule;
 use crate::suite::source::{SourceFile, YamlPath};
 use crate::suite::vocabulary::ack_timeout_option;
@@ -89,45 +90,48 @@ impl<'a> Validator<'a> {
         self.location(route).validate_name(name, &mut self.problems);
     }
 
+    /// Returns whether `name` is one of the `known` names of a `noun`.
+    pub(super) fn require_known(
+        &mut self,
+        rule: Rule,
+        route: &YamlPath,
+        noun: &str,
+        name: &str,
+        known: &[&str],
+    ) -> bool {
+        let exists = known.contains(&name);
+        if !exists {
+            let help = suggest(name, known.iter().copied());
+            self.report_with_suggestion(rule, route, format!("unknown {noun} `{name}`"), help);
+        }
+        exists
+    }
+
     pub(super) fn require_worker(
         &mut self,
         route: &YamlPath,
         name: &str,
     ) -> Option<&'a WorkerSpec> {
-        let worker = self.worker(name);
-        if worker.is_none() {
-            let message = format!("unknown worker `{name}`");
-            let help = suggest(name, self.scenario.workers.keys().map(String::as_str));
-            self.report_with_suggestion(Rule::UnknownWorker, route, message, help);
-        }
-        worker
+        let names = Vec::from_iter(self.workers().map(|(name, _)| name.as_str()));
+        self.require_known(Rule::UnknownWorker, route, "worker", name, &names);
+        self.worker(name)
     }
 
     pub(super) fn require_fault(&mut self, route: &YamlPath, id: &str) -> Option<&'a FaultSpec> {
-        let fault = self.fault(id);
-        if fault.is_none() {
-            let message = format!("unknown fault `{id}`");
-            let help = suggest(id, self.faults().map(FaultSpec::id));
-            self.report_with_suggestion(Rule::UnknownFault, route, message, help);
-        }
-        fault
+        let ids = Vec::from_iter(self.faults().map(FaultSpec::id));
+        self.require_known(Rule::UnknownFault, route, "fault", id, &ids);
+        self.fault(id)
     }
 
     pub(super) fn require_phase(&mut self, route: &YamlPath, name: &str) {
-        if self.phase_index(name).is_none() {
-            let message = format!("unknown phase `{name}`");
-            let help = suggest(name, self.phases().map(|phase| phase.name.as_str()));
-            self.report_with_suggestion(Rule::UnknownPhase, route, message, help);
-        }
+        let names = Vec::from_iter(self.phases().map(|phase| phase.name.as_str()));
+        self.require_known(Rule::UnknownPhase, route, "phase", name, &names);
     }
 
     pub(super) fn require_destination(&mut self, route: &YamlPath, name: &str) {
-        let destinations = &self.scenario.topology.destinations;
-        if !destinations.contains_key(name) {
-            let message = format!("unknown consumer group or subscription `{name}`");
-            let help = suggest(name, destinations.keys().map(String::as_str));
-            self.report_with_suggestion(Rule::UnknownDestination, route, message, help);
-        }
+        let names = Vec::from_iter(self.scenario.topology.destinations.keys().map(String::as_str));
+        let noun = "consumer group or subscription";
+        self.require_known(Rule::UnknownDestination, route, noun, name, &names);
     }
 
     /// Returns whether the workload has an event with this 1-based ordinal.
@@ -154,6 +158,14 @@ impl<'a> Validator<'a> {
 
     pub(super) fn consumers(&self) -> impl Iterator<Item = (&'a String, &'a WorkerSpec)> + use<'a> {
         self.workers().filter(|(_, spec)| spec.role == Role::Consumer)
+    }
+
+    pub(super) fn programs(&self) -> impl Iterator<Item = &'a ProgramSpec> + use<'a> {
+        self.workers().filter_map(|(_, spec)| spec.program.as_ref())
+    }
+
+    pub(super) fn has_state_check(&self) -> bool {
+        self.checks().any(|check| matches!(check, CheckSpec::State(_)))
     }
 
     pub(super) fn phases(&self) -> impl Iterator<Item = &'a Phase> + use<'a> {
@@ -194,8 +206,7 @@ impl<'a> Validator<'a> {
 
     /// Whether the broker redelivers an event that this worker is too slow to acknowledge.
     pub(super) fn has_ack_timeout(&self, spec: &WorkerSpec, broker: BrokerKind) -> bool {
-        let options = spec.options.get(&broker);
-        let is_set = options.is_some_and(|map| map.contains_key(ack_timeout_option(broker)));
+        let is_set = spec.option(broker, ack_timeout_option(broker)).is_some();
         is_set || self.scenario.topology.uses_share_group(spec)
     }
 

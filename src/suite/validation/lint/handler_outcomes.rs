@@ -139,8 +139,7 @@ pub(super) fn ack_timeout_ms(
     if topology.uses_share_group(spec) {
         return topology.record_lock_ms(spec);
     }
-    let options = spec.options.get(&broker);
-    match (options.and_then(|options| options.get(ack_timeout_option(broker))), broker) {
+    match (spec.option(broker, ack_timeout_option(broker)), broker) {
         (Some(value), _) => value.trim().parse().ok().filter(|ms| *ms > 0),
         (None, BrokerKind::Kafka) => Some(DEFAULT_MAX_POLL_INTERVAL_MS),
         (None, BrokerKind::Pulsar) => None,

@@ -8,10 +8,10 @@ use crate::names::{BrokerKind, EventSet, Role};
 use crate::spec::FaultSpec;
 use crate::spec::stall::StallEnd;
 use crate::suite::handler::EventSelector;
-use crate::suite::model::WorkerSpec;
 use crate::suite::rule::Rule;
 use crate::suite::validator::Validator;
 use crate::suite::vocabulary::ack_timeout_option;
+use crate::suite::waits::option_ms;
 
 /// The worker option for how long an inbox row is kept (`docs/worker-protocol.md`, section 9).
 const INBOX_KEEP_MS: &str = "inbox_keep_ms";
@@ -99,7 +99,7 @@ fn checks_redelivery(validator: &Validator, is_affected: impl Fn(EventSet) -> bo
 fn lint_inbox_retention(validator: &mut Validator) {
     for (name, spec) in validator.consumers() {
         for &broker in validator.brokers() {
-            let Some(retention_ms) = inbox_retention_ms(spec, broker) else { continue };
+            let Some(retention_ms) = option_ms(spec, broker, INBOX_KEEP_MS) else { continue };
             let Some(timeout_ms) = ack_timeout_ms(validator, spec, broker) else { continue };
             if retention_ms >= timeout_ms {
                 continue;
@@ -114,8 +114,4 @@ fn lint_inbox_retention(validator: &mut Validator) {
             validator.report_with_clause(Rule::DedupWindow, &route, message, "INB-1");
         }
     }
-}
-
-fn inbox_retention_ms(spec: &WorkerSpec, broker: BrokerKind) -> Option<u64> {
-    spec.options.get(&broker)?.get(INBOX_KEEP_MS)?.trim().parse().ok()
 }

@@ -53,16 +53,13 @@ fn find_conflict(validator: &Validator, rule: &AttributeRule) -> Option<(Rule, &
     let has_raw_payload = workload.bytes.iter().any(|raw| rule.of.matches(raw.event, workload));
     let mut conflicts = workload.again.iter().filter(|again| again.payload == RepeatPayload::Other);
     let has_conflicting_copy = conflicts.any(|again| rule.of.matches(again.event, workload));
-    let mut programs = validator.workers().filter_map(|(_, spec)| spec.program.as_ref());
-    let has_template = programs.any(|program| program.message.is_some());
+    let has_template = validator.programs().any(|program| program.message.is_some());
     let has_application = validator.workers().any(|(_, spec)| spec.role == Role::Application);
     let lacks_coordinator = validator.runs_on(BrokerKind::Pulsar)
         && !validator.scenario.topology.has_transaction_coordinator();
-    let has_state_check = validator.checks().any(|check| check.name() == "state");
-    let mut programs = validator.workers().filter_map(|(_, spec)| spec.program.as_ref());
-    let api = programs.find(|program| program.request.is_some());
+    let api = validator.programs().find(|program| program.request.is_some());
     Some(match rule.has {
-        attribute if attribute.needs_state_check() && !has_state_check => {
+        attribute if attribute.needs_state_check() && !validator.has_state_check() => {
             (Rule::NothingToExamine, "this attribute requires the `state` check")
         }
         PublishAttribute::Concurrent if api.is_none() => {

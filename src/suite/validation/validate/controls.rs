@@ -13,7 +13,6 @@ use crate::suite::control_spec::{
 };
 use crate::suite::effective_scenario::EffectiveScenario;
 use crate::suite::model::WorkerSpec;
-use crate::suite::problem::suggest;
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
 use crate::suite::validator::Validator;
@@ -108,10 +107,8 @@ fn validate_caught_by(
     name: &str,
     check_lists: [&[CheckSpec]; 2],
 ) {
-    if !CHECKS.contains(&name) {
-        let message = format!("unknown check `{name}`");
-        let help = suggest(name, CHECKS.iter().copied());
-        return validator.report_with_suggestion(Rule::UnknownCheck, route, message, help);
+    if !validator.require_known(Rule::UnknownCheck, route, "check", name, CHECKS) {
+        return;
     }
     if name == "exercised" {
         let message = "`exercised` never fails, so it cannot catch a defect";

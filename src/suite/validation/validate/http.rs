@@ -11,8 +11,7 @@ use crate::suite::validator::Validator;
 
 /// Every program of a scenario can call the endpoints that any of them declares.
 fn declared_endpoints(validator: &Validator) -> Vec<EndpointSpec> {
-    let programs = validator.workers().filter_map(|(_, worker)| worker.program.as_ref());
-    programs.flat_map(|program| program.http.iter().cloned()).collect()
+    validator.programs().flat_map(|program| program.http.iter().cloned()).collect()
 }
 
 pub(super) fn validate_program(validator: &mut Validator, route: &YamlPath, program: &ProgramSpec) {
@@ -28,7 +27,7 @@ pub(super) fn validate_program(validator: &mut Validator, route: &YamlPath, prog
             validator.report(Rule::DuplicateName, &route.key("http").item(index), message);
         }
     }
-    if !program.http.is_empty() && validator.checks().all(|check| check.name() != "state") {
+    if !program.http.is_empty() && !validator.has_state_check() {
         let message = "only the `state` check compares HTTP requests: add it";
         validator.report(Rule::NothingToExamine, &route.key("http"), message);
     }

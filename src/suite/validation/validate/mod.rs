@@ -37,7 +37,7 @@ use super::location::Location;
 use crate::names::ServerKind;
 use crate::suite::client_libraries::ClientLibraries;
 use crate::suite::model::SuiteFile;
-use crate::suite::problem::{Problem, suggest};
+use crate::suite::problem::Problem;
 use crate::suite::rule::Rule;
 use crate::suite::validator::Validator;
 use crate::suite::vocabulary::{CAPABILITIES, CLAUSES, SCENARIO_ID_HELP, is_scenario_id};
@@ -164,20 +164,19 @@ fn validate_metadata(validator: &mut Validator) {
         validator.report(Rule::NoClause, &clauses, "`clauses` is empty");
     }
     for (index, clause) in scenario.clauses.iter().enumerate() {
-        if !CLAUSES.contains(&clause.value.as_str()) {
-            let message = format!("unknown contract clause `{}`", clause.value);
-            let help = suggest(&clause.value, CLAUSES.iter().copied());
-            let route = clauses.item(index);
-            validator.report_with_suggestion(Rule::UnknownClause, &route, message, help);
-        }
+        let route = clauses.item(index);
+        validator.require_known(
+            Rule::UnknownClause,
+            &route,
+            "contract clause",
+            &clause.value,
+            CLAUSES,
+        );
     }
+    let known = Vec::from_iter(CAPABILITIES.iter().map(|(name, _)| *name));
     for (index, need) in scenario.needs.iter().enumerate() {
-        if !CAPABILITIES.iter().any(|(name, _)| *name == need.value) {
-            let message = format!("unknown capability `{}`", need.value);
-            let help = suggest(&need.value, CAPABILITIES.iter().map(|(name, _)| *name));
-            let route = validator.route_to("needs").item(index);
-            validator.report_with_suggestion(Rule::UnknownCapability, &route, message, help);
-        }
+        let route = validator.route_to("needs").item(index);
+        validator.require_known(Rule::UnknownCapability, &route, "capability", &need.value, &known);
     }
 }
 

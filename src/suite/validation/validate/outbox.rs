@@ -4,7 +4,6 @@
 use crate::names::Role;
 use crate::suite::model::WorkerSpec;
 use crate::suite::outbox::applications;
-use crate::suite::problem::suggest;
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
 use crate::suite::validator::Validator;
@@ -32,8 +31,5 @@ pub(super) fn validate(validator: &mut Validator, worker_route: &YamlPath, spec:
 
 pub(super) fn require_application(validator: &mut Validator, route: &YamlPath, name: &str) {
     let names: Vec<&str> = applications(validator.workers()).collect();
-    if !names.contains(&name) {
-        let message = format!("unknown application `{name}`");
-        validator.report_with_suggestion(Rule::UnknownWorker, route, message, suggest(name, names));
-    }
+    validator.require_known(Rule::UnknownWorker, route, "application", name, &names);
 }

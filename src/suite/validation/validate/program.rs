@@ -22,7 +22,7 @@ pub(super) fn validate(
     program: &ProgramSpec,
 ) {
     let route = worker_route.key("program");
-    let has_state_check = validator.checks().any(|check| check.name() == "state");
+    let has_state_check = validator.has_state_check();
     super::http::validate_program(validator, &route, program);
     super::requests::validate(validator, &route, worker.role, program);
     let is_supported = match worker.role {
@@ -77,22 +77,17 @@ pub(super) fn validate(
     }
 }
 
-fn is_output(validator: &Validator, topic: &String) -> bool {
-    let mut programs = validator.workers().filter_map(|(_, worker)| worker.program.as_ref());
-    programs.any(|program| program.outputs.contains(topic))
-}
-
 pub(super) fn validate_republish(
     validator: &mut Validator,
     route: &YamlPath,
     spec: &RepublishSpec,
 ) {
     let events = validator.scenario.workload.events;
-    let message = if !is_output(validator, &spec.topic) {
+    let message = if !validator.programs().any(|program| program.outputs.contains(&spec.topic)) {
         format!("`{}` is not among the `outputs` of a program", spec.topic.escape_debug())
     } else if let Some(event) = spec.event.filter(|event| !(1..=events).contains(event)) {
         format!("unknown event {event}: the workload has {events}")
-    } else if validator.checks().all(|check| check.name() != "state") {
+    } else if !validator.has_state_check() {
         String::from("`republish` requires the `state` check")
     } else if validator.scenario.topology.partitions > 1 {
         String::from("`republish` requires `partitions: 1`")
@@ -179,14 +174,13 @@ fn validate_scale(
 ) {
     let workload = &validator.scenario.workload;
     let has_chaos = validator.faults().any(|fault| matches!(fault, FaultSpec::Chaos(_)));
-    let mut programs = validator.workers().filter_map(|(_, worker)| worker.program.as_ref());
     let message = if !(1..workload.events).contains(&size.events) {
         format!("`events` is {}: expected fewer than the workload has, and at least 1", size.events)
     } else if !(1..=size.events).contains(&size.keys) {
         format!("`keys` is {}: expected 1 to {}", size.keys, size.events)
     } else if has_chaos || spec.bad_message_before.is_some() || !workload.poison.is_empty() {
         String::from("`scaled_from` cannot be used with `chaos`, bad messages or `poison`")
-    } else if programs.any(|program| program.request.is_some()) {
+    } else if validator.programs().any(|program| program.request.is_some()) {
         String::from("`scaled_from` needs a topic instead of `request`")
     } else {
         return;
@@ -206,7 +200,7 @@ pub(super) fn validate_rolling_restart(
     let reads_topic = worker.program.as_ref().is_some_and(|program| program.request.is_none());
     let message = if worker.role != Role::Consumer || !reads_topic || worker.count < 2 {
         "`rolling_restart` requires a consumer with `program` and a `count` of at least 2"
-    } else if validator.checks().all(|check| check.name() != "state") {
+    } else if !validator.has_state_check() {
         "`rolling_restart` requires the `state` check"
     } else if has_own_producer {
         "a producer with `program` cannot spread its events over a `rolling_restart`"

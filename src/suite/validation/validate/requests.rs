@@ -44,11 +44,10 @@ pub(super) fn validate(
 
 fn conflict(validator: &Validator, role: Role, program: &ProgramSpec) -> Option<&'static str> {
     let has_requests = program.request_lines().next().is_some();
-    let has_state_check = validator.checks().any(|check| check.name() == "state");
     if !has_requests && !program.request_headers.is_empty() {
         return Some("`request_headers` requires a request");
     }
-    if has_requests && (role != Role::Consumer || !has_state_check) {
+    if has_requests && (role != Role::Consumer || !validator.has_state_check()) {
         return Some("requests require a consumer and the `state` check");
     }
     if program.request.is_none() {
