@@ -18,7 +18,7 @@ use crate::suite::pins::version_problem;
 use crate::suite::problem::{Problem, ProblemDetails, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::schema::{CapabilityName, Keyed, PatternName, SafeName, Scalar, URL_PATTERN};
-use crate::suite::source::{SourceFile, YamlPath};
+use crate::suite::validation::location::Location;
 use crate::suite::vocabulary::{
     CAPABILITIES, OPTIONAL_PATTERNS, capability_applies_to, is_image_reference, is_safe_name,
     is_url,
@@ -223,49 +223,45 @@ pub(crate) fn validate(read: &ParsedFile<WorkerManifest>, all_problems: &mut Vec
     let ParsedFile { source, file } = read;
     // Each file has its own limit.
     let problems = &mut Vec::new();
-    let root = YamlPath::default();
+    let root = Location::root(source);
     if !is_safe_name(&file.name) {
         let message = format!("invalid name `{}`", file.name);
-        problems.push(source.problem(Rule::BadName, &root.key("name"), message));
+        problems.push(root.key("name").problem(Rule::BadName, message));
     }
-    validate_build_or_image(source, file, problems);
+    validate_build_or_image(&root, file, problems);
     for (index, pattern) in file.patterns.iter().enumerate().take(OPTIONAL_PATTERNS.len() + 1) {
         let known = OPTIONAL_PATTERNS.iter().map(|(name, _)| *name);
         if !known.clone().any(|name| name == pattern) {
             let message = format!("`{pattern}` is not an optional pattern");
             let help = suggest(pattern, known);
-            let route = root.key("patterns").item(index);
-            problems.push(source.problem_with_help(Rule::UnknownPattern, &route, message, help));
+            let location = root.key("patterns").item(index);
+            problems.push(location.problem_with_suggestion(Rule::UnknownPattern, message, help));
         }
     }
     if file.clients.is_empty() {
         let message = "the worker has no client library";
-        problems.push(source.problem(Rule::NoClient, &root.key("clients"), message));
+        problems.push(root.key("clients").problem(Rule::NoClient, message));
     }
     for (broker, client) in &file.clients {
-        validate_client(source, *broker, client, problems);
-        releases::validate(source, *broker, client, problems);
+        let location = root.key("clients").key(&broker.to_string());
+        validate_client(&location, *broker, client, problems);
+        releases::validate(&location, client, problems);
         vary::validate(source, *broker, client, problems);
         let placeholder = version_placeholder(client);
         let is_used = file.templates().any(|template| template.contains(&placeholder));
         if !client.others.is_empty() && !is_used {
             let message =
                 format!("{placeholder} is never used, so all versions would build the same");
-            let route = root.key("clients").key(&broker.to_string()).key("others");
+            let location = location.key("others");
             let help = Some("use it in `build`, `inputs` or `lock_files`".to_owned());
-            problems.push(source.problem_with_help(Rule::Contradiction, &route, message, help));
+            problems.push(location.problem_with_suggestion(Rule::Contradiction, message, help));
         }
     }
     all_problems.append(problems);
 }
 
 /// A worker is either built with its toolchain or run from a container image.
-fn validate_build_or_image(
-    source: &SourceFile,
-    file: &WorkerManifest,
-    problems: &mut Vec<Problem>,
-) {
-    let root = YamlPath::default();
+fn validate_build_or_image(root: &Location, file: &WorkerManifest, problems: &mut Vec<Problem>) {
     let mut commands = Vec::new();
     let mut required_strings = vec![(root.key("language"), &file.language)];
     match (&file.toolchain, &file.build, &file.image) {
@@ -283,7 +279,7 @@ fn validate_build_or_image(
             // The image reference may contain a version placeholder.
             if !file.with_versions_filled().image.is_some_and(|image| is_image_reference(&image)) {
                 let message = format!("invalid image reference `{image}`");
-                problems.push(source.problem(Rule::BadImage, &root.key("image"), message));
+                problems.push(root.key("image").problem(Rule::BadImage, message));
             }
             if !file.run.is_empty() {
                 commands.push((root.key("run"), &file.run));
@@ -292,69 +288,66 @@ fn validate_build_or_image(
         _ => {
             let message =
                 "a worker needs either `toolchain`, `inputs` and `build`, or only `image`";
-            problems.push(source.problem(Rule::Contradiction, &root, message));
+            problems.push(root.problem(Rule::Contradiction, message));
         }
     }
     for (placeholder, suggestion) in file.misspelt_placeholders() {
         let message = format!("unknown placeholder `{placeholder}`");
         let help = Some(format!("did you mean `{suggestion}`?"));
         let details = ProblemDetails::new(message).help(help);
-        source.report(Rule::UnknownVariable, &root, details, problems);
+        root.source.report(Rule::UnknownVariable, &root.route, details, problems);
     }
-    for (route, command) in commands {
+    for (location, command) in commands {
         if command.first().is_none_or(|program| program.trim().is_empty()) {
-            problems.push(source.problem(Rule::EmptyCommand, &route, "the command is empty"));
+            problems.push(location.problem(Rule::EmptyCommand, "the command is empty"));
         }
     }
-    for (route, value) in required_strings {
+    for (location, value) in required_strings {
         if value.trim().is_empty() {
             let help = "set a value: builds, the `hello` message and reports depend on it";
-            let help = Some(help.to_owned());
-            problems.push(source.problem_with_help(Rule::EmptyText, &route, "empty value", help));
+            problems.push(location.problem_with_help(Rule::EmptyText, "empty value", help));
         }
     }
 }
 
 fn validate_client(
-    source: &SourceFile,
+    location: &Location,
     broker: BrokerKind,
     client: &ClientManifest,
     problems: &mut Vec<Problem>,
 ) {
-    let route = YamlPath::default().key("clients").key(&broker.to_string());
     if !is_safe_name(&client.library) {
         let message = format!("invalid name `{}`", client.library);
-        problems.push(source.problem(Rule::BadName, &route.key("library"), message));
+        problems.push(location.key("library").problem(Rule::BadName, message));
     }
-    problems.extend(version_problem(source, &route.key("version"), &client.version));
-    validate_capabilities(source, broker, &route, &client.capabilities, &client.lacks, problems);
+    problems.extend(version_problem(&location.key("version"), &client.version));
+    validate_capabilities(location, broker, &client.capabilities, &client.lacks, problems);
     for (index, listed) in client.others.iter().enumerate() {
-        let route = route.key("others").item(index);
+        let location = location.key("others").item(index);
         if index == MAX_OTHER_VERSIONS {
             let count = client.others.len();
             let message = format!("too many versions: {count} (limit {MAX_OTHER_VERSIONS})");
-            problems.push(source.problem(Rule::OutOfBounds, &route, message));
+            problems.push(location.problem(Rule::OutOfBounds, message));
             break;
         }
-        problems.extend(version_problem(source, &route.key("version"), &listed.version));
+        problems.extend(version_problem(&location.key("version"), &listed.version));
         let is_duplicate = listed.version == client.version
             || client.others[..index].iter().any(|earlier| earlier.version == listed.version);
         if is_duplicate {
             let message = format!("duplicate version {}", listed.version);
-            problems.push(source.problem(Rule::DuplicateItem, &route.key("version"), message));
+            problems.push(location.key("version").problem(Rule::DuplicateItem, message));
         }
         if listed.capabilities.is_some() || listed.lacks.is_some() {
             let capabilities = listed.capabilities.as_ref().unwrap_or(&client.capabilities);
             let lacks = listed.lacks.as_ref().unwrap_or(&client.lacks);
-            validate_capabilities(source, broker, &route, capabilities, lacks, problems);
+            validate_capabilities(&location, broker, capabilities, lacks, problems);
         }
     }
 }
 
 fn validate_capabilities(
-    source: &SourceFile,
+    location: &Location,
     broker: BrokerKind,
-    route: &YamlPath,
     capabilities: &[String],
     lacks: &[MissingCapability],
     problems: &mut Vec<Problem>,
@@ -363,39 +356,32 @@ fn validate_capabilities(
     for (key, count) in [("capabilities", capabilities.len()), ("lacks", lacks.len())] {
         if count > max_entries {
             let message = format!("too many entries in `{key}`: {count} (limit {max_entries})");
-            problems.push(source.problem(Rule::OutOfBounds, &route.key(key), message));
+            problems.push(location.key(key).problem(Rule::OutOfBounds, message));
         }
     }
     let names = CAPABILITIES.iter().map(|(name, _)| *name);
     let known: Vec<&str> = names.filter(|name| capability_applies_to(name, broker)).collect();
-    let mut report_if_unknown = |name: &String, route: &YamlPath| {
+    let mut report_if_unknown = |name: &String, location: &Location| {
         if !known.contains(&name.as_str()) {
             let message = format!("unknown {broker} client capability `{name}`");
             let help = suggest(name, known.iter().copied());
-            problems.push(source.problem_with_help(Rule::UnknownCapability, route, message, help));
+            problems.push(location.problem_with_suggestion(Rule::UnknownCapability, message, help));
         }
     };
     for (index, capability) in capabilities.iter().take(max_entries).enumerate() {
-        report_if_unknown(capability, &route.key("capabilities").item(index));
+        report_if_unknown(capability, &location.key("capabilities").item(index));
     }
     for (index, lack) in lacks.iter().take(max_entries).enumerate() {
-        report_if_unknown(&lack.capability, &route.key("lacks").item(index).key("capability"));
+        report_if_unknown(&lack.capability, &location.key("lacks").item(index).key("capability"));
     }
     for (index, lack) in lacks.iter().take(max_entries).enumerate() {
-        let route = route.key("lacks").item(index);
+        let location = location.key("lacks").item(index);
         if capabilities.contains(&lack.capability) {
             let message = format!("`{}` is in both `capabilities` and `lacks`", lack.capability);
-            problems.push(source.problem(Rule::Contradiction, &route.key("capability"), message));
+            problems.push(location.key("capability").problem(Rule::Contradiction, message));
         }
         if !is_url(&lack.url) {
-            let route = route.key("url");
-            let help = "give an http:// or https:// URL that documents the limitation".to_owned();
-            problems.push(source.problem_with_help(
-                Rule::BadUrl,
-                &route,
-                "invalid URL",
-                Some(help),
-            ));
+            problems.push(location.key("url").problem(Rule::BadUrl, "invalid URL"));
         }
     }
 }

@@ -9,14 +9,15 @@ use serde::Deserialize;
 use serde_saphyr::Spanned;
 
 pub use super::server_image::ServerImage;
-use super::server_pin::{self, ServerPin};
+use super::server_pin;
 use crate::names::{Level, ServerKind};
 use crate::spec::swap::ServerUpgradePath;
 use crate::spec::version::Version;
 use crate::suite::problem::Problem;
 use crate::suite::rule::Rule;
-use crate::suite::schema::{Id, Keyed, SafeName};
-use crate::suite::source::{SourceFile, YamlPath};
+use crate::suite::schema::{Id, Keyed, SafeName, ServerPin};
+use crate::suite::source::SourceFile;
+use crate::suite::validation::location::Location;
 use crate::suite::vocabulary::is_safe_name;
 
 /// A pins file: named sets of versions that are tested together.
@@ -155,7 +156,7 @@ pub(in crate::suite) fn validate_pins(
     brokers: &BTreeSet<ServerKind>,
     problems: &mut Vec<Problem>,
 ) {
-    let sets = YamlPath::default().key("sets");
+    let sets = Location::root(source).key("sets");
     let is_empty = file.sets.is_empty()
         && file.paths.is_empty()
         && file.client_paths.is_empty()
@@ -163,12 +164,12 @@ pub(in crate::suite) fn validate_pins(
         && file.images.is_empty();
     // A user's pins may have replaced every set of the built-in file.
     if is_empty && !source.is_built_in {
-        problems.push(source.problem(Rule::IncompletePins, &sets, "the file has no pin sets"));
+        problems.push(sets.problem(Rule::IncompletePins, "the file has no pin sets"));
     }
     for (name, pins) in &file.sets {
         for (server, pin) in pins {
-            let route = sets.key(name).key(&server.to_string());
-            problems.extend(server_pin_problem(source, &route, &pin.value));
+            let location = sets.key(name).key(&server.to_string());
+            problems.extend(server_pin_problem(&location, &pin.value));
         }
         let needed = brokers.iter().copied().chain([ServerKind::Postgres]);
         let missing = needed.filter(|server| !pins.contains_key(server));
@@ -178,71 +179,66 @@ pub(in crate::suite) fn validate_pins(
         }
         for server in missing {
             let message = format!("pin set `{name}` has no version for {server}");
-            problems.push(source.problem(Rule::IncompletePins, &sets.key_itself(name), message));
+            problems.push(sets.name(name).problem(Rule::IncompletePins, message));
         }
     }
     for (index, image) in file.images.iter().enumerate() {
-        image.validate(source, &YamlPath::default().key("images").item(index), problems);
+        image.validate(&Location::root(source).key("images").item(index), problems);
     }
     let server_paths = file.paths.iter().map(|path| {
         let ServerUpgradePath { server, from, to, .. } = &path.value;
         (server.to_string(), from, to)
     });
-    validate_upgrade_paths(source, "paths", server_paths, problems);
+    validate_upgrade_paths(&Location::root(source).key("paths"), server_paths, problems);
     let client_paths = file.client_paths.iter().map(|path| {
         let ClientUpgradePath { library, from, to } = &path.value;
         (library.clone(), from, to)
     });
-    validate_upgrade_paths(source, "client_paths", client_paths, problems);
+    validate_upgrade_paths(&Location::root(source).key("client_paths"), client_paths, problems);
     for (name, versions) in &file.clients {
-        let route = YamlPath::default().key("clients").key(name);
+        let location = Location::root(source).key("clients").key(name);
         for (library, version) in versions {
             if !is_safe_name(library) {
                 let message = format!("invalid library name `{library}`");
-                problems.push(source.problem(Rule::BadName, &route.key_itself(library), message));
+                problems.push(location.name(library).problem(Rule::BadName, message));
             }
-            problems.extend(version_problem(source, &route.key(library), &version.value));
+            problems.extend(version_problem(&location.key(library), &version.value));
         }
     }
 }
 
-pub(super) fn version_problem(
-    source: &SourceFile,
-    route: &YamlPath,
-    version: &str,
-) -> Option<Problem> {
+pub(super) fn version_problem(location: &Location, version: &str) -> Option<Problem> {
     (!is_pin(version))
-        .then(|| source.problem(Rule::BadVersion, route, format!("invalid version `{version}`")))
+        .then(|| location.problem(Rule::BadVersion, format!("invalid version `{version}`")))
 }
 
-fn server_pin_problem(source: &SourceFile, route: &YamlPath, pin: &str) -> Option<Problem> {
+fn server_pin_problem(location: &Location, pin: &str) -> Option<Problem> {
     if is_pin(server_pin::version(pin)) {
         return None;
     }
     let message = format!("invalid version `{pin}`");
     let help = server_pin::looks_like_image(pin).then(|| server_pin::IMAGE_HELP.to_owned());
-    Some(source.problem_with_help(Rule::BadVersion, route, message, help))
+    Some(location.problem_with_suggestion(Rule::BadVersion, message, help))
 }
 
 /// Each path is the name of a server or library, its old version and its new version.
 fn validate_upgrade_paths<'a>(
-    source: &SourceFile,
-    key: &str,
+    list: &Location,
     paths: impl Iterator<Item = (String, &'a String, &'a String)>,
     problems: &mut Vec<Problem>,
 ) {
     let mut seen = BTreeSet::new();
     for (index, (component, from, to)) in paths.enumerate() {
-        let route = YamlPath::default().key(key).item(index);
-        problems.extend(version_problem(source, &route.key("from"), from));
-        problems.extend(version_problem(source, &route.key("to"), to));
+        let location = list.item(index);
+        problems.extend(version_problem(&location.key("from"), from));
+        problems.extend(version_problem(&location.key("to"), to));
         if from == to {
             let message = format!("the upgrade path starts and ends at {component} {from}");
-            problems.push(source.problem(Rule::DuplicateItem, &route.key("to"), message));
+            problems.push(location.key("to").problem(Rule::DuplicateItem, message));
         }
         if !seen.insert((component.clone(), from, to)) {
             let message = format!("duplicate upgrade path from {component} {from} to {to}");
-            problems.push(source.problem(Rule::DuplicateItem, &route, message));
+            problems.push(location.problem(Rule::DuplicateItem, message));
         }
     }
 }
@@ -252,32 +248,32 @@ pub(in crate::suite) fn validate_profile(
     file: &ProfileFile,
     problems: &mut Vec<Problem>,
 ) {
-    let route = YamlPath::default().key("scenarios");
+    let location = Location::root(source).key("scenarios");
     let count = file.scenarios.len();
     if count == 0 {
-        problems.push(source.problem(Rule::NoScenario, &route, "the profile has no scenarios"));
+        problems.push(location.problem(Rule::NoScenario, "the profile has no scenarios"));
     }
     if count > MAX_PROFILE_PATTERNS {
         let message = format!("too many patterns: {count} (limit {MAX_PROFILE_PATTERNS})");
-        problems.push(source.problem(Rule::OutOfBounds, &route, message));
+        problems.push(location.problem(Rule::OutOfBounds, message));
     }
     for (index, pattern) in file.scenarios.iter().take(MAX_PROFILE_PATTERNS).enumerate() {
         if let Err(reason) = compile_glob(&pattern.value) {
             let message = format!("invalid glob: {reason}");
-            problems.push(source.problem(Rule::BadGlob, &route.item(index), message));
+            problems.push(location.item(index).problem(Rule::BadGlob, message));
         }
     }
     let Some(levels) = &file.levels else { return };
-    let route = YamlPath::default().key("levels");
+    let location = Location::root(source).key("levels");
     if levels.is_empty() {
         let help = "add a level, or omit `levels` to select all levels".to_owned();
         let message = "`levels` is empty, so the profile selects nothing";
-        problems.push(source.problem_with_help(Rule::NoScenario, &route, message, Some(help)));
+        problems.push(location.problem_with_suggestion(Rule::NoScenario, message, Some(help)));
     }
     for (index, level) in levels.iter().enumerate() {
         if levels[..index].iter().any(|earlier| earlier.value == level.value) {
             let message = format!("duplicate level `{}`", level.value);
-            problems.push(source.problem(Rule::DuplicateItem, &route.item(index), message));
+            problems.push(location.item(index).problem(Rule::DuplicateItem, message));
         }
     }
 }

@@ -5,13 +5,12 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::names::BrokerKind;
 use crate::suite::manifest::{ClientManifest, MissingCapability};
 use crate::suite::pins::is_pin;
 use crate::suite::problem::{Problem, ProblemDetails, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::schema::{CapabilityName, SafeName, URL_PATTERN};
-use crate::suite::source::{SourceFile, YamlPath};
+use crate::suite::validation::location::Location;
 use crate::suite::version_range::VersionRange;
 use crate::suite::vocabulary::{is_safe_name, is_url};
 
@@ -114,26 +113,22 @@ impl ClientManifest {
     }
 }
 
-pub(super) fn validate(
-    source: &SourceFile,
-    broker: BrokerKind,
-    client: &ClientManifest,
-    problems: &mut Vec<Problem>,
-) {
+pub(super) fn validate(parent: &Location, client: &ClientManifest, problems: &mut Vec<Problem>) {
     let Some(releases) = &client.releases else { return };
-    let route = YamlPath::default().key("clients").key(&broker.to_string()).key("releases");
+    let location = parent.key("releases");
     if let Some(alias) = releases.alias.as_ref().filter(|alias| !is_safe_name(alias)) {
         let message = format!("invalid name `{alias}`");
-        problems.push(source.problem(Rule::BadName, &route.key("alias"), message));
+        problems.push(location.key("alias").problem(Rule::BadName, message));
     }
     if releases.resolve.first().is_none_or(|program| program.trim().is_empty()) {
         let message = "the command is empty";
-        problems.push(source.problem(Rule::EmptyCommand, &route.key("resolve"), message));
+        problems.push(location.key("resolve").problem(Rule::EmptyCommand, message));
     }
     for (index, missing) in releases.lacks.iter().enumerate() {
         let mut report = |rule: Rule, key: &str, message: String, help: Option<String>| {
-            let route = route.key("lacks").item(index).key(key);
-            source.report(rule, &route, ProblemDetails::new(message).help(help), problems);
+            let location = location.key("lacks").item(index).key(key);
+            let details = ProblemDetails::new(message).help(help);
+            location.source.report(rule, &location.route, details, problems);
         };
         if missing.versions.contains(&client.version) == Some(true) {
             let message = format!("the range includes the default version {}", client.version);

@@ -11,7 +11,7 @@ use crate::spec::version::Version;
 use crate::suite::pins::is_pin;
 use crate::suite::problem::Problem;
 use crate::suite::rule::Rule;
-use crate::suite::source::{SourceFile, YamlPath};
+use crate::suite::validation::location::Location;
 
 /// The image for one version of a server. Omitted keys have the values of the upstream image.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -77,15 +77,9 @@ impl ServerImage {
         })
     }
 
-    pub(super) fn validate(
-        &self,
-        source: &SourceFile,
-        route: &YamlPath,
-        problems: &mut Vec<Problem>,
-    ) {
+    pub(super) fn validate(&self, location: &Location, problems: &mut Vec<Problem>) {
         let mut report = |key: &str, message: String, help: &str| {
-            let help = Some(help.to_owned());
-            problems.push(source.problem_with_help(Rule::BadImage, &route.key(key), message, help));
+            problems.push(location.key(key).problem_with_help(Rule::BadImage, message, help));
         };
         let Self { server, version, image, .. } = self;
         if !is_pin(version) {

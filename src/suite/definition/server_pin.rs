@@ -1,10 +1,6 @@
 //! Parses server pins, which may include a container image, and compares them with reported
 //! versions and with version ranges.
 
-use std::borrow::Cow;
-
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-
 use crate::names::ServerKind;
 use crate::names::syntax::is_image_reference;
 use crate::suite::pins::is_pin;
@@ -67,28 +63,6 @@ pub(crate) fn coverage(range: &VersionRange, server: ServerKind, pin: &str) -> R
         RangeCoverage::Part
     } else {
         RangeCoverage::Nothing
-    }
-}
-
-/// The JSON Schema of a server pin.
-#[derive(Debug)]
-pub(crate) enum ServerPin {}
-
-impl JsonSchema for ServerPin {
-    fn inline_schema() -> bool {
-        true
-    }
-
-    fn schema_name() -> Cow<'static, str> {
-        "ServerPin".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "title": "version, such as `4.3.1`, `4.3` or `17-alpine`, or image reference",
-            "type": ["string", "number"],
-            "pattern": "^([^ ]+:)?[0-9]+(\\.[0-9]+){0,3}(-[A-Za-z0-9.]+)?([=@][^ ]+)?$",
-        })
     }
 }
 

@@ -229,6 +229,12 @@ inline_schemas! {
         "title": "string, number or boolean; null removes the option",
         "anyOf": [{"type": ["string", "number", "boolean"]}, {"const": null}],
     });
+    /// The JSON Schema of a server pin.
+    ServerPin: json_schema!({
+        "title": "version, such as `4.3.1`, `4.3` or `17-alpine`, or image reference",
+        "type": ["string", "number"],
+        "pattern": "^([^ ]+:)?[0-9]+(\\.[0-9]+){0,3}(-[A-Za-z0-9.]+)?([=@][^ ]+)?$",
+    });
 }
 
 /// Defines marker types for `#[schemars(with = …)]` that accept one of several keywords.

@@ -8,24 +8,24 @@ use crate::suite::source::{SourceFile, YamlPath};
 use crate::suite::vocabulary::{ID_HELP, is_id};
 
 #[derive(Clone)]
-pub(super) struct Location<'a> {
-    pub(super) source: &'a SourceFile,
-    pub(super) route: YamlPath,
+pub(crate) struct Location<'a> {
+    pub(crate) source: &'a SourceFile,
+    pub(crate) route: YamlPath,
 }
 
 impl<'a> Location<'a> {
-    pub(super) fn root(source: &'a SourceFile) -> Self {
+    pub(crate) fn root(source: &'a SourceFile) -> Self {
         Self { source, route: YamlPath::default() }
     }
 
-    pub(super) fn scenarios(loaded: &'a LoadedFiles) -> impl Iterator<Item = (Self, &'a Scenario)> {
+    pub(crate) fn scenarios(loaded: &'a LoadedFiles) -> impl Iterator<Item = (Self, &'a Scenario)> {
         loaded.scenarios().map(|(suite, index, scenario)| {
             (Self::root(&suite.source).key("scenarios").item(index), scenario)
         })
     }
 
     /// The values of the list under `key`, each with its location.
-    pub(super) fn items<T>(
+    pub(crate) fn items<T>(
         &self,
         key: &str,
         values: impl IntoIterator<Item = T>,
@@ -34,28 +34,28 @@ impl<'a> Location<'a> {
     }
 
     /// The value under `key`.
-    pub(super) fn key(&self, key: &str) -> Self {
+    pub(crate) fn key(&self, key: &str) -> Self {
         Self { source: self.source, route: self.route.key(key) }
     }
 
     /// The key itself, rather than its value.
-    pub(super) fn name(&self, key: &str) -> Self {
+    pub(crate) fn name(&self, key: &str) -> Self {
         Self { source: self.source, route: self.route.key_itself(key) }
     }
 
-    pub(super) fn item(&self, index: usize) -> Self {
+    pub(crate) fn item(&self, index: usize) -> Self {
         Self { source: self.source, route: self.route.item(index) }
     }
 
-    pub(super) fn file_and_line(&self) -> String {
+    pub(crate) fn file_and_line(&self) -> String {
         self.source.file_and_line(&self.route)
     }
 
-    pub(super) fn problem(&self, rule: Rule, message: impl Into<String>) -> Problem {
+    pub(crate) fn problem(&self, rule: Rule, message: impl Into<String>) -> Problem {
         self.source.problem(rule, &self.route, message)
     }
 
-    pub(super) fn problem_with_help(
+    pub(crate) fn problem_with_help(
         &self,
         rule: Rule,
         message: impl Into<String>,
@@ -65,7 +65,7 @@ impl<'a> Location<'a> {
     }
 
     /// Without a suggestion, the rule's default help is shown.
-    pub(super) fn problem_with_suggestion(
+    pub(crate) fn problem_with_suggestion(
         &self,
         rule: Rule,
         message: impl Into<String>,
@@ -75,7 +75,7 @@ impl<'a> Location<'a> {
     }
 
     /// Names become part of file, topic and group names, so one rule applies to all of them.
-    pub(super) fn validate_name(&self, name: &str, problems: &mut Vec<Problem>) {
+    pub(crate) fn validate_name(&self, name: &str, problems: &mut Vec<Problem>) {
         if !is_id(name) {
             let message = format!("invalid name `{name}`");
             problems.push(self.problem_with_help(Rule::BadName, message, ID_HELP));

@@ -1,7 +1,7 @@
 //! Checks parsed files against the rules of the language and the delivery contract.
 
 pub(super) mod lint;
-mod location;
+pub(super) mod location;
 pub mod rule;
 pub mod unsupported;
 pub(super) mod validate;
