@@ -95,7 +95,6 @@ pub struct ControlOverrides {
     #[schemars(with = "BTreeMap<Id, SubscriptionType>")]
     pub subscriptions: BTreeMap<String, SubscriptionType>,
     /// Replaces the DLQ topology. A `withhold` fault on a resource created here is skipped.
-    #[serde(default)]
     pub dead_letter: Option<DeadLetterTopology>,
     /// Checks that replace the scenario's checks of the same kind.
     #[serde(default)]
@@ -113,17 +112,14 @@ pub struct ControlOverrides {
 #[schemars(rename = "WorkerChange")]
 pub struct WorkerOverrides {
     /// Replaces the worker's processing pattern.
-    #[serde(default)]
     #[schemars(with = "Option<PatternName>")]
     pub pattern: Option<String>,
     /// Replaces the worker with a black-box consumer. Use `pattern` for a reference worker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program: Option<ProgramSpec>,
     /// Replaces all of the worker's handler rules.
-    #[serde(default)]
     pub handler: Option<Vec<HandlerRule>>,
     /// Overrides how DLQ messages are published.
-    #[serde(default)]
     pub dead_letter_mode: Option<DeadLetterMode>,
     /// Overrides the number of deliveries before a message goes to the DLQ.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -134,7 +130,6 @@ pub struct WorkerOverrides {
     #[schemars(with = "Option<Id>")]
     pub outbox: Option<String>,
     /// Overrides the action taken when a DLQ publish fails.
-    #[serde(default)]
     pub on_dead_letter_failure: Option<OnDeadLetterFailure>,
     /// Client option overrides, by broker. Other options are kept.
     #[serde(default)]
@@ -145,7 +140,6 @@ pub struct WorkerOverrides {
     #[schemars(with = "BTreeMap<SafeName, BTreeMap<String, OptionOverride>>")]
     pub client_options: BTreeMap<String, BTreeMap<String, Option<String>>>,
     /// Overrides the number of processes.
-    #[serde(default)]
     #[schemars(range(min = 1, max = 64))]
     pub count: Option<u32>,
 }
@@ -156,25 +150,18 @@ pub struct WorkerOverrides {
 #[schemars(rename = "FaultChange")]
 pub struct FaultOverrides {
     /// Overrides the failpoint that triggers the fault.
-    #[serde(default)]
     pub at: Option<Failpoint>,
     /// Overrides the event that triggers the fault.
-    #[serde(default)]
     pub event: Option<EventRef>,
     /// Overrides the end condition of a stall.
-    #[serde(default)]
     pub until: Option<StallEnd>,
     /// Overrides the protocol frame that a `frame` fault targets, by server.
-    #[serde(default)]
     #[schemars(with = "Option<BTreeMap<ServerKind, String>>")]
     pub frame: Option<BTreeMap<ServerKind, String>>,
     /// Overrides the action applied to the frame.
-    #[serde(default)]
     pub action: Option<FrameAction>,
     /// Overrides the kind of network fault.
-    #[serde(default)]
     pub how: Option<NetworkFault>,
     /// Overrides the duration of the network fault.
-    #[serde(default)]
     pub lasts: Option<DurationSpec>,
 }

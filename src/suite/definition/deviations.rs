@@ -82,10 +82,8 @@ pub struct ScenarioDeviationSpec {
 #[schemars(rename = "VersionsOf")]
 pub struct AffectedVersions {
     /// Name of a client library, as listed in worker manifests.
-    #[serde(default)]
     pub client: Option<String>,
     /// The server that the version range applies to.
-    #[serde(default)]
     pub server: Option<ServerKind>,
     /// A version range, such as `<6.10` or `>=4.1, <4.3`.
     #[schemars(with = "Scalar")]
@@ -98,10 +96,8 @@ pub struct AffectedVersions {
 #[schemars(rename = "ExpectFor")]
 pub struct VersionSpecificChecks {
     /// Name of a client library, as listed in worker manifests.
-    #[serde(default)]
     pub client: Option<String>,
     /// The server that the version range applies to.
-    #[serde(default)]
     pub server: Option<ServerKind>,
     /// A version range, such as `<6.10` or `>=4.1, <4.3`.
     #[schemars(with = "Scalar")]

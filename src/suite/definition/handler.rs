@@ -26,7 +26,6 @@ pub struct HandlerRule {
     /// The action to take on matching events.
     pub does: HandlerAction,
     /// Applies only to the first N deliveries of each event to one process. Defaults to all.
-    #[serde(default)]
     #[schemars(range(min = 1))]
     pub times: Option<u32>,
 }

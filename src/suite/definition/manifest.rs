@@ -178,7 +178,6 @@ pub struct ClientManifest {
     pub lacks: Vec<MissingCapability>,
     /// The client options that suites can set under `options`. If omitted, options are passed
     /// through without validation.
-    #[serde(default)]
     pub options: Option<ClientOptions>,
     /// Other library versions that the worker can be built with. Select one with
     /// `--pin LIBRARY=VERSION` or a client version set; it replaces `{LIBRARY.version}` in the
@@ -186,10 +185,8 @@ pub struct ClientManifest {
     #[serde(default)]
     pub others: Vec<OtherVersion>,
     /// Lets `--pin` select any published version in a range, or a local build.
-    #[serde(default)]
     pub releases: Option<ClientReleases>,
     /// The calls and option values that `chaos --vary` draws from.
-    #[serde(default)]
     pub vary: Option<VarySpec>,
 }
 

@@ -98,7 +98,6 @@ pub struct Scenario {
     /// The time and delivery limits at which a unit is aborted.
     pub limits: Limits,
     /// How many times to run the scenario, and how many runs must pass. Defaults to one run.
-    #[serde(default)]
     pub repeat: Option<RepeatSpec>,
     /// Marks a scenario that demonstrates data loss. It passes if the expected loss is observed.
     #[serde(default)]
@@ -140,7 +139,6 @@ pub struct Topology {
     #[schemars(with = "BTreeMap<Id, Destination>")]
     pub destinations: BTreeMap<String, Destination>,
     /// The dead letter queue (DLQ) topic. If omitted, there is no DLQ.
-    #[serde(default)]
     pub dead_letter: Option<DeadLetterTopology>,
     /// An external payment service that charges for events. If omitted, none is started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -224,7 +222,6 @@ pub fn enables_transaction_coordinator(settings: &BTreeMap<String, String>) -> b
 #[schemars(rename = "ProviderSpec")]
 pub struct PaymentProviderSpec {
     /// Events whose first charge succeeds without a response. All other requests get a response.
-    #[serde(default)]
     pub silent: Option<EventSelector>,
     /// Events whose first charge is applied late: after the caller has timed out and one status
     /// lookup has found no charge.
@@ -277,7 +274,6 @@ pub struct DeadLetterTopology {
     /// Whether the runner creates the redriver's subscription or consumer group on the DLQ.
     pub subscription: ResourcePresence,
     /// Number of DLQ partitions. Defaults to that of the source topic.
-    #[serde(default)]
     #[schemars(range(min = 1, max = 64))]
     pub partitions: Option<u32>,
 }
@@ -300,7 +296,6 @@ pub struct WorkerSpec {
     /// The worker's role in the scenario.
     pub role: Role,
     /// The processing pattern, for example `inbox`. Producers do not need one.
-    #[serde(default)]
     #[schemars(with = "Option<PatternName>")]
     pub pattern: Option<String>,
     /// An unmodified (black-box) consumer to run instead of a worker with a `pattern`.
@@ -311,7 +306,6 @@ pub struct WorkerSpec {
     #[serde(default, skip_serializing_if = "UpgradeSide::is_new")]
     pub client: UpgradeSide,
     /// The consumer group or subscription to join, from `topology.destinations`.
-    #[serde(default)]
     #[schemars(with = "Option<Id>")]
     pub destination: Option<String>,
     /// Number of processes to run in parallel, named `name-1`, `name-2`, …
@@ -333,7 +327,6 @@ pub struct WorkerSpec {
     pub handler: Vec<HandlerRule>,
     /// The subset of the workload that a producer publishes or an application handles. Defaults to
     /// the whole workload.
-    #[serde(default)]
     pub publishes: Option<WorkloadSubset>,
     /// The application whose outbox this worker writes to or relays. Defaults to the application
     /// itself or, for a relay, the only application.
@@ -341,10 +334,8 @@ pub struct WorkerSpec {
     #[schemars(with = "Option<Id>")]
     pub outbox: Option<String>,
     /// The consumer's DLQ policy. If omitted, the consumer never publishes to the DLQ.
-    #[serde(default)]
     pub dead_letter: Option<DeadLetterSpec>,
     /// DLQ redrive settings. Required for redrivers and not allowed for other roles.
-    #[serde(default)]
     pub redrive: Option<RedriveSpec>,
 }
 

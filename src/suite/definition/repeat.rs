@@ -16,7 +16,6 @@ pub struct RepeatSpec {
     #[schemars(range(min = 1, max = 1000))]
     pub at_least: u32,
     /// Base seed from which each run's seed is derived. Defaults to `--seed`.
-    #[serde(default)]
     #[schemars(range(max = 9_007_199_254_740_991_u64))]
     pub seed: Option<u64>,
 }

@@ -104,12 +104,8 @@ impl<'a> Reporter<'a> {
         if self.reported < MAX_PROBLEMS {
             self.problems.push(self.file.problem(rule, range, message, help));
         } else if self.reported == MAX_PROBLEMS {
-            self.problems.push(self.file.problem(
-                Rule::TooLarge,
-                range,
-                &too_many_problems(),
-                None,
-            ));
+            let message = too_many_problems();
+            self.problems.push(self.file.problem(Rule::TooLarge, range, &message, None));
         }
         self.reported += 1;
     }

@@ -203,48 +203,37 @@ impl<'t> Reader<'t> {
                 self.aliases.push(Alias { name, anchor: None });
                 (range, Content::Alias)
             }
-            Event::MappingStart(style, ..) => self.read_map(range, style, depth)?,
-            Event::SequenceStart(style, ..) => self.read_list(range, style, depth)?,
+            Event::MappingStart(style, ..) => {
+                let (extent, children) = self.read_children(range, style, depth)?;
+                let mut children = children.into_iter();
+                let entries = std::iter::from_fn(|| children.next().zip(children.next()));
+                (extent, Content::Map(style, entries.collect()))
+            }
+            Event::SequenceStart(style, ..) => {
+                let (extent, items) = self.read_children(range, style, depth)?;
+                (extent, Content::List(style, items))
+            }
             _ => return None,
         };
         Some(Node { range, anchor, content })
     }
 
-    fn read_map(
+    /// Reads the rest of a list, or the alternating keys and values of a mapping.
+    fn read_children(
         &mut self,
         mut extent: Range<usize>,
         style: StructureStyle,
         depth: usize,
-    ) -> Option<(Range<usize>, Content)> {
-        let mut entries = Vec::new();
+    ) -> Option<(Range<usize>, Vec<Node>)> {
+        let mut children = Vec::new();
         loop {
             let (event, range) = self.next_event()?;
-            if matches!(event, Event::MappingEnd) {
-                return Some((close(extent, &range, style), Content::Map(style, entries)));
+            if matches!(event, Event::SequenceEnd | Event::MappingEnd) {
+                return Some((close(extent, &range, style), children));
             }
-            let key = self.read_node(event, range, depth + 1)?;
-            let (event, range) = self.next_event()?;
-            let value = self.read_node(event, range, depth + 1)?;
-            extent.end = extent.end.max(key.range.end).max(value.range.end);
-            entries.push((key, value));
-        }
-    }
-
-    fn read_list(
-        &mut self,
-        mut extent: Range<usize>,
-        style: StructureStyle,
-        depth: usize,
-    ) -> Option<(Range<usize>, Content)> {
-        let mut items = Vec::new();
-        loop {
-            let (event, range) = self.next_event()?;
-            if matches!(event, Event::SequenceEnd) {
-                return Some((close(extent, &range, style), Content::List(style, items)));
-            }
-            let item = self.read_node(event, range, depth + 1)?;
-            extent.end = extent.end.max(item.range.end);
-            items.push(item);
+            let child = self.read_node(event, range, depth + 1)?;
+            extent.end = extent.end.max(child.range.end);
+            children.push(child);
         }
     }
 }

@@ -29,16 +29,7 @@ impl OriginalFile {
         help: Option<&str>,
     ) -> Problem {
         let details = ProblemDetails::new(message).help(help.map(str::to_owned));
-        self.problem_with_details(rule, range.clone(), details)
-    }
-
-    fn problem_with_details(
-        &self,
-        rule: Rule,
-        range: Range<usize>,
-        details: ProblemDetails,
-    ) -> Problem {
-        Problem::at_indexed(rule, &self.display, &self.text, &self.lines, range, details)
+        Problem::at_indexed(rule, &self.display, &self.text, &self.lines, range.clone(), details)
     }
 
     fn file_and_line(&self, offset: usize) -> String {
@@ -166,7 +157,8 @@ impl MappedText {
         {
             notes.push(format!("used at {alias_line}"));
         }
-        let problem = file.problem_with_details(rule, file_range, details);
+        let problem =
+            Problem::at_indexed(rule, &file.display, &file.text, &file.lines, file_range, details);
         notes.iter().fold(problem, |problem, note| problem.with_note(note))
     }
 
