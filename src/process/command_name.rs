@@ -18,7 +18,7 @@ pub(crate) fn of_peer(accepted: &TcpStream, tag: &str) -> Option<String> {
 }
 
 /// Ports, logins and generated names differ at each start, and have digits.
-fn stable_words(command_line: &str) -> String {
+pub(crate) fn stable_words(command_line: &str) -> String {
     let words = command_line.split(|c: char| !c.is_alphanumeric());
     let is_stable = |word: &&str| !word.is_empty() && !word.contains(char::is_numeric);
     Vec::from_iter(words.filter(is_stable)).join(" ")

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::container::processes::{folder_of, id_beside};
+use super::tag::numbered_entries;
 use crate::completion::limits::COMPUTING_PERCENT;
 
 /// The kernel counts a wait only when it ends, so the demand is averaged over several samples.
@@ -130,7 +131,7 @@ impl TreeSampler {
         let mut unread = std::mem::take(&mut self.pids);
         while let Some(pid) = unread.pop_first() {
             let tasks = folder_of(pid).join("task");
-            let threads = threads_in(&tasks);
+            let threads = numbered_entries(&tasks);
             if threads.is_empty() || !self.pids.insert(pid) {
                 continue;
             }
@@ -147,11 +148,6 @@ impl TreeSampler {
         }
         times_by_thread
     }
-}
-
-fn threads_in(tasks: &Path) -> Vec<u32> {
-    let Ok(entries) = fs::read_dir(tasks) else { return Vec::new() };
-    entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect()
 }
 
 fn children_of(thread: &Path) -> Vec<u32> {

@@ -265,17 +265,10 @@ fn parse_address(text: &str) -> Option<SocketAddr> {
         .chunks(8)
         .map(|chunk| u32::from_str_radix(std::str::from_utf8(chunk).ok()?, 16).ok())
         .collect::<Option<Vec<u32>>>()?;
-    let address = match words.as_slice() {
-        [word] => IpAddr::V4(Ipv4Addr::from(word.to_ne_bytes())),
-        [a, b, c, d] => {
-            let mut bytes = [0; 16];
-            for (slot, word) in bytes.chunks_mut(4).zip([a, b, c, d]) {
-                slot.copy_from_slice(&word.to_ne_bytes());
-            }
-            let address = Ipv6Addr::from(bytes);
-            address.to_ipv4_mapped().map_or(IpAddr::V6(address), IpAddr::V4)
-        }
-        _ => return None,
+    let bytes: Vec<u8> = words.into_iter().flat_map(u32::to_ne_bytes).collect();
+    let address = match bytes[..] {
+        [a, b, c, d] => IpAddr::V4(Ipv4Addr::new(a, b, c, d)),
+        _ => Ipv6Addr::from(<[u8; 16]>::try_from(bytes).ok()?).to_canonical(),
     };
     Some(SocketAddr::new(address, port))
 }

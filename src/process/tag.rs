@@ -117,7 +117,12 @@ fn stat_field(pid: u32, position: usize) -> Option<String> {
 
 /// The ids of all visible processes.
 pub fn all_pids() -> Vec<u32> {
-    let Ok(entries) = fs::read_dir("/proc") else { return Vec::new() };
+    numbered_entries("/proc")
+}
+
+/// The processes or threads that a folder of a procfs lists.
+pub(super) fn numbered_entries(folder: impl AsRef<std::path::Path>) -> Vec<u32> {
+    let Ok(entries) = fs::read_dir(folder) else { return Vec::new() };
     entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect()
 }
 

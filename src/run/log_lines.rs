@@ -17,9 +17,7 @@ const MAX_LINE_CHARS: usize = 300;
 
 /// The words of a line without its times, ids and counters, so that repetitions are equal.
 pub(super) fn shape_of(line: &str) -> String {
-    let words = line.split(|character: char| !character.is_alphanumeric());
-    let fixed = words.filter(|word| !word.is_empty() && !word.contains(char::is_numeric));
-    fixed.collect::<Vec<_>>().join(" ").to_lowercase()
+    crate::process::command_name::stable_words(line).to_lowercase()
 }
 
 fn is_routine(shape: &str) -> bool {

@@ -16,6 +16,7 @@ use rustix::process::Signal;
 use tokio::runtime::Handle;
 
 use crate::process::relay::{Procfs, Relay};
+use crate::process::tag::numbered_entries;
 
 /// Linux has no pid with more bits.
 const PID_BITS: u32 = 22;
@@ -196,9 +197,7 @@ impl Container {
     }
 
     fn pids(&self) -> Vec<u32> {
-        let Ok(entries) = fs::read_dir(self.procfs.path()) else { return Vec::new() };
-        let mut pids: Vec<u32> =
-            entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect();
+        let mut pids = numbered_entries(self.procfs.path());
         pids.retain(|pid| {
             let is_alive = !matches!(state_in(&self.folder(*pid)), None | Some('Z' | 'X'));
             is_alive && self.relay_pid.get() != Some(pid)
