@@ -20,6 +20,8 @@ pub(crate) enum OptionError {
     /// A problem that a suite with the same program would have too.
     #[error("{0}")]
     Program(String),
+    #[error(transparent)]
+    Input(#[from] crate::run::feed::inputs::InputError),
     #[error("--broker is missing: {}", BROKER_QUESTION)]
     MissingBroker,
     #[error("invalid broker `{0}`: expected kafka or pulsar")]

@@ -21,7 +21,7 @@ use crate::names::message_time::MessageTime;
 use crate::plan::Unit;
 use crate::spec::chaos::schedule::SplitMix64;
 use crate::suite::model::{RepeatPayload, WorkloadSubset};
-use crate::suite::program::{SampleMessage, read_samples_file, sample_for_event};
+use crate::suite::program::{SampleMessage, SamplesFileError, read_samples_file, sample_for_event};
 use crate::suite::template::{self, MESSAGE_PLACEHOLDERS, TIME_PLACEHOLDERS};
 use crate::suite::workload::PublishAttribute;
 use crate::suite::workload_subset::{includes_first_publish, includes_repeat_publishes};
@@ -52,7 +52,7 @@ pub(super) fn is_large(unit: &Unit) -> bool {
 /// Replaces each `samples_file` with its samples. Plans only name the file, so they stay small.
 /// Afterwards the set-up messages come last, no sample names the first topic, and `{registry}` is
 /// replaced. That happens early, because the runner may reach the registry at another address.
-pub(crate) fn load_samples(unit: &mut Unit) -> Result<(), String> {
+pub(crate) fn load_samples(unit: &mut Unit) -> Result<(), SamplesFileError> {
     for program in unit.workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
         if let Some(file) = program.samples_file.take() {
             program.samples = read_samples_file(&file)?;

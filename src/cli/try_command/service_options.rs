@@ -273,7 +273,7 @@ impl ServiceOptions {
         self.probes.attach_to(&mut program, &mut secrets)?;
         self.requests.attach_to(&mut program, &services, &self.header, &mut secrets)?;
         let consumer = self.with_consumer_settings(program);
-        inputs::check(&consumer, &samples.with_setup()).map_err(OptionError::Program)?;
+        inputs::check(&consumer, &samples.with_setup())?;
         let state = self.state_check(arguments);
         for program in [&consumer].into_iter().chain(&redriver).chain(&relay).chain(&producer) {
             http_options::check_placeholders(program, &consumer.http)?;

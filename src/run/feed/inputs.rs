@@ -6,8 +6,10 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use crate::brokers::schemas::registry::Registry;
-use crate::brokers::schemas::{Author, DecimalEncoding, MessageSchema, TopicSchemas};
+use crate::brokers::schemas::registry::{Registry, RegistryError};
+use crate::brokers::schemas::{
+    Author, DecimalEncoding, MessageSchema, Misfit, SchemaError, TopicSchemas,
+};
 use crate::brokers::{UnitNames, input_topics};
 use crate::effects::topics;
 use crate::evidence::event::PlannedEvent;
@@ -26,6 +28,36 @@ use crate::wire::EVENT_ID_HEADER;
 use crate::workers::protocol::{ItemAttributes, ItemSchema, WorkItem};
 
 const TYPICAL_TIME_S: i64 = 1_800_000_000;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InputError {
+    #[error(transparent)]
+    Schema(#[from] SchemaError),
+    #[error(transparent)]
+    Registry(#[from] RegistryError),
+    #[error("{0}")]
+    Reference(String),
+    #[error("{0}")]
+    Topics(String),
+    #[error(
+        "the registry URL has an unknown placeholder: expected {{topic}}, {{group}}, \
+         {{broker_host}} or {{env:NAME}}"
+    )]
+    RegistryPlaceholder,
+    #[error("a message schema names `{0}`, which is not an input, output or DLQ topic")]
+    UnknownTopic(String),
+    #[error(
+        "some samples have Avro decimals as bytes, and others may have digits: write each \
+         value as {{\"$decimals\": \"bytes\", \"$value\": VALUE}}, or with \"digits\""
+    )]
+    MixedDecimals,
+    #[error("{noun} {number} has a schema but no value: give a message template or samples")]
+    NoValue { noun: &'static str, number: u32 },
+    #[error("{noun} {number} {misfit}")]
+    Sample { noun: &'static str, number: u32, misfit: Misfit },
+    #[error("a message {0}")]
+    SetUp(Misfit),
+}
 
 #[derive(Debug)]
 pub(crate) struct Inputs {
@@ -69,8 +101,8 @@ impl Inputs {
         &mut self,
         unit: &Unit,
         names: &UnitNames,
-    ) -> Result<(), String> {
-        let schemas = TopicSchemas::of_unit(unit).map_err(|error| error.to_string())?;
+    ) -> Result<(), InputError> {
+        let schemas = TopicSchemas::of_unit(unit)?;
         let group = names.given_group(unit, None);
         let url = unit.programs().find_map(|program| program.registry.as_deref());
         // A suite can run one program on both brokers.
@@ -82,9 +114,7 @@ impl Inputs {
                 continue;
             };
             let registry_id = match &registry {
-                Some(registry) => Some(
-                    registry.register(topic, schema).await.map_err(|error| error.to_string())?,
-                ),
+                Some(registry) => Some(registry.register(topic, schema).await?),
                 None => None,
             };
             let pulsar_schema = (unit.broker == BrokerKind::Pulsar).then(|| {
@@ -101,10 +131,7 @@ impl Inputs {
         let outputs: Vec<&String> = unit.programs().flat_map(|program| &program.outputs).collect();
         for output in outputs {
             if let Some(schema) = schemas.named(output) {
-                registry
-                    .register(&topics::resolve(unit, names, output), schema)
-                    .await
-                    .map_err(|error| error.to_string())?;
+                registry.register(&topics::resolve(unit, names, output), schema).await?;
             }
         }
         Ok(())
@@ -117,7 +144,7 @@ impl Inputs {
         unit: &Unit,
         planned: &mut PlannedEvent,
         item: &mut WorkItem,
-    ) -> Result<(), String> {
+    ) -> Result<(), Misfit> {
         let is_raw = |ordinal: u32| workload::has_raw_payload(unit, ordinal);
         if self.encoding_of(item).is_none() || ordinal_of(&item.event).is_some_and(is_raw) {
             return Ok(());
@@ -131,24 +158,21 @@ impl Inputs {
     }
 
     /// Replaces a JSON payload with its encoding, which it returns. A tombstone stays empty.
-    fn encode(&self, item: &mut WorkItem) -> Result<Vec<u8>, String> {
+    fn encode(&self, item: &mut WorkItem) -> Result<Vec<u8>, Misfit> {
         let mut payload = STANDARD.decode(&item.payload).unwrap_or_default();
         if let Some(encoding) = self.encoding_of(item).filter(|_| !payload.is_empty()) {
-            payload = encoding
-                .schema
-                .encode(&payload, encoding.registry_id)
-                .map_err(|error| error.to_string())?;
+            payload = encoding.schema.encode(&payload, encoding.registry_id)?;
             item.payload = STANDARD.encode(&payload);
         }
         Ok(payload)
     }
 
     /// The set-up messages as they are published.
-    pub(crate) fn encoded_setup(&self, unit: &Unit) -> Result<Vec<WorkItem>, String> {
+    pub(crate) fn encoded_setup(&self, unit: &Unit) -> Result<Vec<WorkItem>, InputError> {
         let mut items = Vec::new();
         for (sample, mut item) in expand_setup(unit) {
             if sample.base64.is_none() {
-                self.encode(&mut item).map_err(|problem| format!("a message {problem}"))?;
+                self.encode(&mut item).map_err(InputError::SetUp)?;
             }
             workload::choose_partition(unit, &mut item);
             self.resolve_topic(&mut item);
@@ -237,37 +261,32 @@ pub(crate) fn has_schemas(unit: &Unit) -> bool {
 }
 
 /// Fills the placeholders of a registry's URL.
-fn registry_at(url: &str, topic: &str, group: &str) -> Result<Registry, String> {
+fn registry_at(url: &str, topic: &str, group: &str) -> Result<Registry, InputError> {
     let values = [("topic", topic), ("group", group), ("broker_host", "127.0.0.1")];
-    let url = resolve_references(&fill_placeholders(url, &values))?;
+    let url =
+        resolve_references(&fill_placeholders(url, &values)).map_err(InputError::Reference)?;
     if url.contains('{') {
-        return Err(String::from(
-            "the registry URL has an unknown placeholder: expected {topic}, {group}, \
-             {broker_host} or {env:NAME}",
-        ));
+        return Err(InputError::RegistryPlaceholder);
     }
-    Registry::new(&url).map_err(|error| error.to_string())
+    Ok(Registry::new(&url)?)
 }
 
 /// Finds mistakes in a program's messages and schemas before any server starts. `samples` may come
 /// from its `samples_file`.
-pub(crate) fn check(program: &ProgramSpec, samples: &[SampleMessage]) -> Result<(), String> {
+pub(crate) fn check(program: &ProgramSpec, samples: &[SampleMessage]) -> Result<(), InputError> {
     if let Some(problem) = program.topics_error(samples) {
-        return Err(problem);
+        return Err(InputError::Topics(problem));
     }
     if let Some(url) = &program.registry {
         registry_at(url, "topic", "group")?;
     }
-    let schemas = TopicSchemas::load(&program.message_schemas, &program.topics)
-        .map_err(|error| error.to_string())?;
+    let schemas = TopicSchemas::load(&program.message_schemas, &program.topics)?;
     let is_known = |topic: &String| {
         program.topic_names().any(|name| name == topic)
             || program.topics.is_empty() && topic == "{topic}"
     };
     if let Some(topic) = schemas.named_topics().find(|topic| !is_known(topic)) {
-        return Err(format!(
-            "a message schema names `{topic}`, which is not an input, output or DLQ topic"
-        ));
+        return Err(InputError::UnknownTopic(topic.to_owned()));
     }
     let (setup, mut events): (Vec<&SampleMessage>, Vec<&SampleMessage>) =
         samples.iter().partition(|sample| sample.setup);
@@ -277,16 +296,22 @@ pub(crate) fn check(program: &ProgramSpec, samples: &[SampleMessage]) -> Result<
     }
     for (noun, list) in [("message", events), ("set-up message", setup)] {
         check_decimals(&list, &schemas)?;
-        for (index, sample) in list.into_iter().enumerate() {
-            check_fit(program, sample, &schemas)
-                .map_err(|problem| format!("{noun} {} {problem}", index + 1))?;
+        for (number, sample) in (1..).zip(list) {
+            let Some(schema) = schemas.of_input(sample.topic.as_deref()) else { continue };
+            if sample.base64.is_some() || sample.is_tombstone() {
+                continue;
+            }
+            let text = sample.value.as_ref().or(program.message.as_ref());
+            let text = text.ok_or(InputError::NoValue { noun, number })?;
+            let encoded = schema.encode(with_typical_values(text).as_bytes(), None);
+            encoded.map_err(|misfit| InputError::Sample { noun, number, misfit })?;
         }
     }
     Ok(())
 }
 
 /// Each message is encoded by itself, so one of an export could be mistaken for digits.
-fn check_decimals(samples: &[&SampleMessage], schemas: &TopicSchemas) -> Result<(), String> {
+fn check_decimals(samples: &[&SampleMessage], schemas: &TopicSchemas) -> Result<(), InputError> {
     let mut has_bytes = false;
     let mut is_unclear = false;
     for sample in samples {
@@ -298,30 +323,9 @@ fn check_decimals(samples: &[&SampleMessage], schemas: &TopicSchemas) -> Result<
         is_unclear |= encoding.is_none();
     }
     if has_bytes && is_unclear {
-        return Err(String::from(
-            "some samples have Avro decimals as bytes, and others may have digits: write each \
-             value as {\"$decimals\": \"bytes\", \"$value\": VALUE}, or with \"digits\"",
-        ));
+        return Err(InputError::MixedDecimals);
     }
     Ok(())
-}
-
-/// Encodes a sample with typical values for its placeholders.
-fn check_fit(
-    program: &ProgramSpec,
-    sample: &SampleMessage,
-    schemas: &TopicSchemas,
-) -> Result<(), String> {
-    let Some(schema) = schemas.of_input(sample.topic.as_deref()) else { return Ok(()) };
-    if sample.base64.is_some() || sample.is_tombstone() {
-        return Ok(());
-    }
-    let text = sample.value.as_ref().or(program.message.as_ref());
-    let text = text.ok_or("has a schema but no value: give a message template or samples")?;
-    schema
-        .encode(with_typical_values(text).as_bytes(), None)
-        .map(drop)
-        .map_err(|error| error.to_string())
 }
 
 pub(crate) fn with_typical_values(text: &str) -> String {

@@ -275,9 +275,16 @@ fn samples_error(samples: &[SampleMessage]) -> Option<String> {
     })
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("cannot read `samples_file` {file}: {problem}")]
+pub(crate) struct SamplesFileError {
+    file: String,
+    problem: String,
+}
+
 /// Reads a program's `samples_file`.
-pub(crate) fn read_samples_file(file: &str) -> Result<Vec<SampleMessage>, String> {
-    let invalid = |problem: String| format!("cannot read `samples_file` {file}: {problem}");
+pub(crate) fn read_samples_file(file: &str) -> Result<Vec<SampleMessage>, SamplesFileError> {
+    let invalid = |problem: String| SamplesFileError { file: file.to_owned(), problem };
     let bytes = std::fs::read(file).map_err(|error| invalid(error.to_string()))?;
     let samples: Vec<SampleMessage> =
         serde_json::from_slice(&bytes).map_err(|error| invalid(error.to_string()))?;

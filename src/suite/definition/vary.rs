@@ -130,15 +130,25 @@ pub(crate) enum Choice<'a> {
     },
 }
 
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum ChoiceError {
+    #[error("empty value")]
+    Empty,
+    #[error("unknown unit `{0}`: expected ms, messages or bytes")]
+    Unit(String),
+    #[error("invalid range `{0}`: expected ascending integers from 0")]
+    Range(String),
+}
+
 impl<'a> Choice<'a> {
     /// Parses alternatives with `|` between them.
-    pub(crate) fn parse_all(text: &'a str) -> Result<Vec<Self>, String> {
+    pub(crate) fn parse_all(text: &'a str) -> Result<Vec<Self>, ChoiceError> {
         text.split('|').map(|alternative| Self::parse(alternative.trim())).collect()
     }
 
-    fn parse(text: &'a str) -> Result<Self, String> {
+    fn parse(text: &'a str) -> Result<Self, ChoiceError> {
         if text.is_empty() {
-            return Err(String::from("empty value"));
+            return Err(ChoiceError::Empty);
         }
         let Some((min, rest)) = text.split_once("..") else { return Ok(Self::Constant(text)) };
         let (rest, ceiling) = match rest.split_once(" up to ") {
@@ -151,13 +161,13 @@ impl<'a> Choice<'a> {
             "ms" => Some(LimitUnit::Milliseconds),
             "messages" => Some(LimitUnit::Messages),
             "bytes" => Some(LimitUnit::Bytes),
-            other => return Err(format!("unknown unit `{other}`: expected ms, messages or bytes")),
+            other => return Err(ChoiceError::Unit(other.to_owned())),
         };
         match (min.parse::<u32>(), max.parse::<u32>(), ceiling.unwrap_or(max).parse::<u32>()) {
             (Ok(min), Ok(max), Ok(ceiling)) if min <= max && max <= ceiling => {
                 Ok(Self::Range { min, max, ceiling, unit })
             }
-            _ => Err(format!("invalid range `{text}`: expected ascending integers from 0")),
+            _ => Err(ChoiceError::Range(text.to_owned())),
         }
     }
 
@@ -239,9 +249,9 @@ impl Validator<'_> {
         for (name, text) in options {
             match Choice::parse_all(text) {
                 Ok(choices) => self.check_allowed(path, role, name, &choices),
-                Err(message) => {
+                Err(error) => {
                     let help = Some(VALUE_HELP.to_owned());
-                    self.report(Rule::OptionValue, &path.key(name), message, help);
+                    self.report(Rule::OptionValue, &path.key(name), error.to_string(), help);
                 }
             }
         }
