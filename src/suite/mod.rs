@@ -6,18 +6,14 @@ mod loading;
 mod reference;
 mod validation;
 
-pub(crate) use definition::compose;
-pub(crate) use definition::deployment;
-pub(crate) use definition::program_placeholders;
-pub(crate) use definition::template;
-pub(crate) use definition::vary;
 pub use definition::{
     client_libraries, control_spec, deviations, effective_scenario, handler, manifest, model,
     options, outbox, pins, program, repeat, version_range, vocabulary, waits, workload,
     workload_subset,
 };
 pub(crate) use definition::{
-    endpoint, ignored_options, pipeline, program_arguments, request, server_pin,
+    compose, deployment, endpoint, ignored_options, pipeline, program_arguments,
+    program_placeholders, request, server_pin, template, vary,
 };
 pub use loading::load::load;
 pub(crate) use loading::load::load_source;

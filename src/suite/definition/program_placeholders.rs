@@ -101,8 +101,7 @@ impl ProgramSpec {
 
     /// Describes placeholders that stay text. Misplaced ones count only if `is_strict`.
     pub(crate) fn placeholder_warnings(&self, is_strict: bool) -> Vec<String> {
-        let misplaced = self.misplaced_in_settings().or_else(|| self.misplaced_in_requests());
-        let mut warnings = Vec::from_iter(misplaced.filter(|_| is_strict));
+        let mut warnings = Vec::from_iter(self.misplaced_placeholder().filter(|_| is_strict));
         if self.names_state_dir() && !self.uses_state_dir() {
             warnings.push(String::from(
                 "`{state_dir}` is not replaced in a container: to keep its state, give it a \
@@ -110,6 +109,10 @@ impl ProgramSpec {
             ));
         }
         warnings
+    }
+
+    fn misplaced_placeholder(&self) -> Option<String> {
+        self.misplaced_in_settings().or_else(|| self.misplaced_in_requests())
     }
 
     fn misplaced_in_settings(&self) -> Option<String> {

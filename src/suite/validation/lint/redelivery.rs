@@ -4,7 +4,7 @@
 use super::coverage::trigger_can_match;
 use super::handler_outcomes::{MAX_HANDLER_RULES, ack_timeout_ms, exceeds_timeout, sampled_mask};
 use crate::checks::CheckSpec;
-use crate::names::{BrokerKind, EventSet, Role};
+use crate::names::{EventSet, Role};
 use crate::spec::FaultSpec;
 use crate::spec::stall::StallEnd;
 use crate::suite::handler::EventSelector;

@@ -165,13 +165,8 @@ fn validate_metadata(validator: &mut Validator) {
     }
     for (index, clause) in scenario.clauses.iter().enumerate() {
         let route = clauses.item(index);
-        validator.require_known(
-            Rule::UnknownClause,
-            &route,
-            "contract clause",
-            &clause.value,
-            CLAUSES,
-        );
+        let noun = "contract clause";
+        validator.require_known(Rule::UnknownClause, &route, noun, &clause.value, CLAUSES);
     }
     let known = Vec::from_iter(CAPABILITIES.iter().map(|(name, _)| *name));
     for (index, need) in scenario.needs.iter().enumerate() {
