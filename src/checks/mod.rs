@@ -1,5 +1,8 @@
 //! The checks, one per file, and the types that they share. A check is a pure function from a
 //! unit's recorded history to a [`Finding`]: it uses no broker, clock or other check's result.
+//!
+//! Use `History::records_for_event`, `global_records` and `cached` instead of a scan for each
+//! event. A check gets the whole history unless `verdict::facts` lets it work on slices.
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -1,6 +1,9 @@
 //! Redacts secrets in text and JSON: known values, values with secret names, passwords in URLs
 //! and matches of the user's patterns. A service's other data is replaced with `digests`, and the
 //! text that must stay readable passes through `user_text`.
+//!
+//! Rows are concealed by `checks::state::disclosure`, statements by `wire::postgres::text`, routes
+//! by `effects::http::route`, and plans by the suite's `program_inputs` and `program_arguments`.
 
 mod colours;
 mod detect;

@@ -1,6 +1,9 @@
 //! Plans the fault-free units that the `state` check compares with: two serial runs, which get one
 //! event at a time, and a burst, which gets all at once. Cells with the same service and workload
 //! share them, and the control that withholds an event.
+//!
+//! The second serial run reverses the keys or topics. That is the only evidence about order where
+//! there are no witness runs: in `chaos`, large workloads and older runs.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

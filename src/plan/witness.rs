@@ -1,4 +1,6 @@
 //! Plans witness runs: copies of a serial run that get the events in another order.
+//!
+//! The id is a hash of the schedule, so the judge finds the run again, and scenarios share it.
 
 use super::{Plan, Unit, UnitKind};
 use crate::checks::state::StateSpec;

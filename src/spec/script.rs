@@ -1,5 +1,8 @@
 //! A script: the client calls that the runner makes through a worker, with faults between them.
 //! Any subset of its steps is a valid script, so a failing one can be shrunk.
+//!
+//! A new call needs an `Action`, a row in `docs/call-protocol.md`, and its effect in
+//! `checks::promises` and `drivers::vary::program`. A client option needs only a manifest feature.
 
 use std::collections::BTreeMap;
 

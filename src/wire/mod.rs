@@ -1,5 +1,8 @@
 //! Splits Kafka, Pulsar and PostgreSQL traffic into frames, and finds the events in each frame.
 //! The proxy uses this to inject a fault at a particular frame.
+//!
+//! Only lengths, headers and identifying fields are parsed. `prost` would need Pulsar's whole
+//! schema, generated Kafka codecs reject newer versions, and neither handles partial frames.
 
 pub(crate) mod catalog;
 mod classify;

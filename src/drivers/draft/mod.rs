@@ -1,5 +1,8 @@
 //! Drafts a service file from the files of a repository, and its Compose project if it has one. It
 //! leaves out topics, groups and databases, because `try` learns them from the service's traffic.
+//!
+//! `repository` finds the files that consume messages, `sources` assigns them to services, and
+//! `candidates` ranks those. One module drafts each group of keys, and `writer` renders them.
 
 mod addresses;
 mod candidates;

@@ -1,4 +1,7 @@
 //! Puts the stages of the old version before and after those of an ordinary `try`.
+//!
+//! Its fault-free runs come first. Afterwards it gets the scenarios that did not pass, and each
+//! difference is repeated on both versions. All share one plan, so `judge` needs nothing else.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
