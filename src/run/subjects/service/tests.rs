@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use serde_json::json;
+
 use super::observed::Services;
 use crate::completion::decision::{Decision, Wait};
 use crate::completion::observation::Observation;
