@@ -8,7 +8,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use nix::unistd::{Pid, getpgid};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 /// The environment variable that holds the tag.
 pub const TAG_VARIABLE: &str = "ACKPROOF_WORKER";
@@ -37,24 +37,20 @@ pub(crate) struct TaggedGroup(u32);
 impl TaggedGroup {
     pub(crate) fn new(leader: u32, tag: &str) -> Self {
         let leader_start_time = stat_field(leader, START_TIME);
-        groups().insert(leader, Group { tag: tag.to_owned(), leader_start_time });
+        GROUPS.lock().insert(leader, Group { tag: tag.to_owned(), leader_start_time });
         Self(leader)
     }
 }
 
 impl Drop for TaggedGroup {
     fn drop(&mut self) {
-        groups().remove(&self.0);
+        GROUPS.lock().remove(&self.0);
     }
-}
-
-fn groups() -> MutexGuard<'static, BTreeMap<u32, Group>> {
-    GROUPS.lock()
 }
 
 /// The ids of the workers that this runner has started. Some may have exited.
 pub(super) fn worker_pids() -> Vec<u32> {
-    groups().keys().copied().collect()
+    GROUPS.lock().keys().copied().collect()
 }
 
 /// The tag of a live process.
@@ -68,7 +64,7 @@ pub fn tag_of(pid: u32) -> Option<String> {
 
 pub(super) fn tag_of_group(pid: u32) -> Option<String> {
     let leader = getpgid(Some(Pid::from_raw(pid.cast_signed()))).ok()?.as_raw().cast_unsigned();
-    let group = groups().get(&leader)?.clone();
+    let group = GROUPS.lock().get(&leader)?.clone();
     let start_time = stat_field(leader, START_TIME);
     let is_id_reused = start_time.is_some() && start_time != group.leader_start_time;
     let is_dead = matches!(stat_field(pid, STATE)?.as_str(), "Z" | "X");

@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use self::inputs::Inputs;
@@ -65,10 +65,6 @@ struct State {
 }
 
 impl WorkloadFeed {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
-    }
-
     /// Holds back the events after this ordinal.
     pub(super) fn allow_up_to(&self, ordinal: u32) {
         self.allow_group(ordinal, None);
@@ -76,86 +72,86 @@ impl WorkloadFeed {
 
     /// Also stops before the `next` event, for a workload that is not published in order.
     pub(super) fn allow_group(&self, highest: u32, next: Option<u32>) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.allowed_up_to = Some(highest);
         state.stop_before = next;
     }
 
     /// Holds back each event until it is released.
     pub(super) fn publish_singly(&self) {
-        self.lock().released = Some(Vec::new());
+        self.state.lock().released = Some(Vec::new());
     }
 
     pub(super) fn is_publishing_singly(&self) -> bool {
-        self.lock().released.is_some()
+        self.state.lock().released.is_some()
     }
 
     pub(super) fn release(&self, ordinal: u32) {
-        self.lock().released.get_or_insert_default().push(ordinal);
+        self.state.lock().released.get_or_insert_default().push(ordinal);
     }
 
     pub(super) fn release_all(&self) {
-        self.lock().released = None;
+        self.state.lock().released = None;
     }
 
     /// The last event that may be published, if later ones are held back.
     pub(super) fn held_back_after(&self) -> Option<u32> {
-        self.lock().allowed_up_to.filter(|ordinal| *ordinal < u32::MAX)
+        self.state.lock().allowed_up_to.filter(|ordinal| *ordinal < u32::MAX)
     }
 
     /// Ends the workload after the events that are already recorded as planned.
     pub(super) fn end_early(&self) {
-        self.lock().ended_early = true;
+        self.state.lock().ended_early = true;
     }
 
     /// Whether a producer has been sent its last event.
     pub(super) fn is_fully_sent(&self) -> bool {
-        self.lock().is_fully_sent
+        self.state.lock().is_fully_sent
     }
 
     pub(super) fn planned_count(&self) -> u32 {
-        self.lock().planned_up_to
+        self.state.lock().planned_up_to
     }
 
     /// The ordinal of the last event, which is lower after an early end.
     pub(super) fn last_ordinal(&self, unit: &Unit) -> u32 {
-        let state = self.lock();
+        let state = self.state.lock();
         if state.ended_early { state.planned_up_to } else { unit.workload.events }
     }
 
     /// Starts streaming to a producer process, from its first event.
     pub(super) fn add_producer(&self, producer: Arc<LiveWorker>) {
-        self.lock().new_producers.push(producer);
+        self.state.lock().new_producers.push(producer);
         self.producer_added.notify_one();
     }
 
     /// Adds a copy of an event to the next chunk.
     pub(super) fn request_duplicate(&self, ordinal: u32) {
-        self.lock().next_duplicate = Some(ordinal);
+        self.state.lock().next_duplicate = Some(ordinal);
     }
 
     /// Withdraws a requested duplicate, unless a producer has been sent it.
     pub(super) fn cancel_duplicate(&self) {
-        self.lock().next_duplicate = None;
+        self.state.lock().next_duplicate = None;
     }
 
     pub(super) fn has_sent_duplicates(&self) -> bool {
-        !self.lock().duplicates_sent.is_empty()
+        !self.state.lock().duplicates_sent.is_empty()
     }
 
     pub(super) fn duplicates_sent_to(&self, producer: &Process) -> u64 {
-        self.lock().duplicates_sent.get(producer).copied().unwrap_or(0)
+        self.state.lock().duplicates_sent.get(producer).copied().unwrap_or(0)
     }
 
     fn take_duplicate(&self, producer: &Process) -> Option<u32> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let ordinal = state.next_duplicate.take()?;
         *state.duplicates_sent.entry(producer.clone()).or_default() += 1;
         Some(ordinal)
     }
 
     pub(super) fn holds_back(&self, ordinal: u32) -> bool {
-        let state = self.lock();
+        let state = self.state.lock();
         let is_late = state.allowed_up_to.is_some_and(|allowed| ordinal > allowed);
         let is_unreleased = state.released.as_ref().is_some_and(|list| !list.contains(&ordinal));
         !state.ended_early && (is_late || is_unreleased || state.stop_before == Some(ordinal))
@@ -164,7 +160,7 @@ impl WorkloadFeed {
     /// Calls `record` for each ordinal up to this one that is not planned yet. Returns whether the
     /// event is part of the workload.
     fn plan_up_to(&self, ordinal: u32, record: impl FnMut(u32)) -> bool {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if !state.ended_early && ordinal > state.planned_up_to {
             (state.planned_up_to + 1..=ordinal).for_each(record);
             state.planned_up_to = ordinal;
@@ -226,7 +222,7 @@ pub(super) fn record_workload(unit: &Unit, recorder: &Recorder) {
 pub(super) fn record_encoded_workload(context: &UnitContext) {
     let unit = &context.unit;
     let was_recorded =
-        std::mem::replace(&mut context.progress().feed.lock().has_recorded_encoded, true);
+        std::mem::replace(&mut context.progress().feed.state.lock().has_recorded_encoded, true);
     if !was_recorded && !plans_lazily(unit) && is_encoded_late(unit) {
         record_all(unit, &context.recorder, |event| finalize(context, event).0);
     }
@@ -248,12 +244,12 @@ fn record_all(
 /// Streams to each producer that is added, until the unit ends.
 pub(super) fn start(context: &Arc<UnitContext>) {
     if !plans_lazily(&context.unit) {
-        context.progress().feed.lock().planned_up_to = context.unit.workload.events;
+        context.progress().feed.state.lock().planned_up_to = context.unit.workload.events;
     }
     context.spawn(|context| async move {
         loop {
             context.progress().feed.producer_added.notified().await;
-            let producers = std::mem::take(&mut context.progress().feed.lock().new_producers);
+            let producers = std::mem::take(&mut context.progress().feed.state.lock().new_producers);
             for producer in producers {
                 context.spawn(|context| send_chunks(context, producer));
             }
@@ -318,7 +314,7 @@ async fn send_chunks(context: Arc<UnitContext>, producer: Arc<LiveWorker>) {
         producer.send(&ToWorker::Work { items, last: is_last });
         tokio::task::yield_now().await;
     }
-    progress.feed.lock().is_fully_sent |= is_last;
+    progress.feed.state.lock().is_fully_sent |= is_last;
 }
 
 fn generate(context: &UnitContext, ordinal: u32) -> (PlannedEvent, WorkItem) {
@@ -372,7 +368,7 @@ fn record_planned(context: &UnitContext, last: u32, mut last_event: Option<Plann
 /// ordinal.
 fn plan_remaining(context: &UnitContext) -> u32 {
     record_planned(context, context.unit.workload.events, None);
-    context.progress().feed.lock().is_fully_sent = true;
+    context.progress().feed.state.lock().is_fully_sent = true;
     context.progress().feed.planned_count()
 }
 

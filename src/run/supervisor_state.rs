@@ -65,10 +65,6 @@ struct State {
 }
 
 impl SupervisorState {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
-    }
-
     pub(super) fn tracker(&self) -> MutexGuard<'_, Tracker> {
         self.tracker.lock()
     }
@@ -93,17 +89,17 @@ impl SupervisorState {
     }
 
     pub(super) fn note_started(&self, process: &Process) {
-        self.lock().started.insert(process.clone());
+        self.state.lock().started.insert(process.clone());
     }
 
     pub(super) fn started(&self) -> impl Iterator<Item = Process> {
-        self.lock().started.clone().into_iter()
+        self.state.lock().started.clone().into_iter()
     }
 
     /// Returns how often this instance has exited since the last progress.
     pub(super) fn note_exit(&self, process: &Process, had_no_work: bool) -> usize {
         self.observe(Observation::Exit(process));
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.restarting.insert(process.clone());
         if had_no_work {
             state.idle_exits.insert(process.worker.clone(), process.clone());
@@ -115,7 +111,7 @@ impl SupervisorState {
 
     /// Whether this process, or the one that it replaces, exited because it had no work.
     pub(super) fn is_between_idle_runs(&self, process: &Process) -> bool {
-        let state = self.lock();
+        let state = self.state.lock();
         let exited = state.idle_exits.get(&process.worker);
         exited.is_some_and(|exited| process.incarnation <= exited.incarnation + 1)
     }
@@ -125,23 +121,23 @@ impl SupervisorState {
     }
 
     pub(super) fn note_restarted(&self, process: &Process) {
-        self.lock().restarting.remove(process);
+        self.state.lock().restarting.remove(process);
     }
 
     pub(super) fn is_restarting(&self, worker: &str) -> bool {
-        self.lock().restarting.iter().any(|process| process.belongs_to(worker))
+        self.state.lock().restarting.iter().any(|process| process.belongs_to(worker))
     }
 
     pub(super) fn retire(&self, process: &Process) {
-        self.lock().retired.insert(process.clone());
+        self.state.lock().retired.insert(process.clone());
     }
 
     pub(super) fn reinstate(&self, process: &Process) {
-        self.lock().retired.remove(process);
+        self.state.lock().retired.remove(process);
     }
 
     pub(super) fn is_retired(&self, process: &Process) -> bool {
-        self.lock().retired.contains(process)
+        self.state.lock().retired.contains(process)
     }
 
     /// A start or a subscription is progress, unless the previous process has found no work.
@@ -156,20 +152,20 @@ impl SupervisorState {
     }
 
     pub(super) fn note_finished(&self) {
-        self.lock().has_finished = true;
+        self.state.lock().has_finished = true;
     }
 
     pub(super) fn has_finished(&self) -> bool {
-        self.lock().has_finished
+        self.state.lock().has_finished
     }
 
     /// Returns true only the first time.
     pub(super) fn begin_audit(&self) -> bool {
-        !std::mem::replace(&mut self.lock().has_audit_begun, true)
+        !std::mem::replace(&mut self.state.lock().has_audit_begun, true)
     }
 
     pub(super) fn note_requested(&self, worker: &str, resource: Resource) {
-        let requested = &mut self.lock().requested;
+        let requested = &mut self.state.lock().requested;
         let now = Instant::now();
         let (resources, changed) =
             requested.entry(worker.to_owned()).or_insert((BTreeSet::new(), now));
@@ -185,7 +181,7 @@ impl SupervisorState {
         worker: &str,
         stable_for: Duration,
     ) -> BTreeSet<Resource> {
-        match self.lock().requested.get(worker) {
+        match self.state.lock().requested.get(worker) {
             Some((resources, changed)) if changed.elapsed() >= stable_for => resources.clone(),
             _ => BTreeSet::new(),
         }

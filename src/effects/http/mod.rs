@@ -21,7 +21,7 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::header::{CONTENT_TYPE, HeaderValue, RETRY_AFTER};
 use hyper::{Request, Response, StatusCode};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::sync::Mutex as AsyncMutex;
 
 pub(crate) use self::call::Call;
@@ -123,22 +123,18 @@ impl Endpoint {
 
     /// The status that every request gets, if an outage is active.
     pub fn outage_status(&self) -> Option<u16> {
-        self.lock().outages.last().copied()
+        self.state.lock().outages.last().copied()
     }
 
     pub fn begin_outage(&self, status: u16) {
-        self.lock().outages.push(status);
+        self.state.lock().outages.push(status);
     }
 
     pub fn end_outage(&self, status: u16) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if let Some(index) = state.outages.iter().position(|active| *active == status) {
             state.outages.remove(index);
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
     }
 
     fn error(&self, detail: String) -> EnvError {
@@ -170,7 +166,7 @@ impl Endpoint {
     }
 
     fn note_call(&self, semantics: Semantics) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.has_reads |= semantics == Semantics::Read;
         state.has_writes |= semantics != Semantics::Read;
     }
@@ -181,7 +177,7 @@ impl Endpoint {
         };
         // A service may use one key, such as an order id, for a charge and for its refund.
         let scoped_key = format!("{} {} {key}", call.request.method(), call.request.uri().path());
-        let slot = Arc::clone(self.lock().first_responses.entry(scoped_key).or_default());
+        let slot = Arc::clone(self.state.lock().first_responses.entry(scoped_key).or_default());
         // A concurrent request with the same key waits here for the first one.
         let mut first_response = slot.lock().await;
         let request_fingerprint = call.content.fingerprint;
@@ -223,7 +219,7 @@ impl Endpoint {
 
     /// Each new effect gets a new id. Other requests get the id of their URL.
     fn generate_id(&self, call: &Call) -> String {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let next_number = state.id_events.len();
         let number = match call.semantics {
             Semantics::Append => next_number,
@@ -245,7 +241,7 @@ impl Endpoint {
         for part in parts {
             let (digits, rest) = part.split_at_checked(ID_DIGITS).unwrap_or(("", part));
             let number = digits.parse::<usize>().unwrap_or(usize::MAX);
-            let id_events = self.lock().id_events.get(number).cloned().unwrap_or_default();
+            let id_events = self.state.lock().id_events.get(number).cloned().unwrap_or_default();
             let suffix: String = id_events.iter().map(|event| format!(":{event}")).collect();
             normalized += &format!("{{id{suffix}}}{rest}");
             events.extend(id_events);
@@ -258,7 +254,7 @@ impl Endpoint {
         let writer = call.process.as_ref().map(ToString::to_string);
         let with_writer = |row: &Row| Row { writer: writer.clone(), ..row.clone() };
         let rows: Vec<Row> = call.content.rows.iter().map(with_writer).collect();
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         match call.semantics {
             Semantics::Read => return Ok(false),
             Semantics::Append if state.appended.len() > MAX_ROWS => {}
@@ -287,7 +283,7 @@ impl Endpoint {
     /// `None` if the service only reads from this endpoint. One that was never called has an empty
     /// table, which the `state` check does not accept as a reference.
     pub fn table(&self, with_rows: bool) -> Option<Table> {
-        let state = self.lock();
+        let state = self.state.lock();
         if state.has_reads && !state.has_writes {
             return None;
         }

@@ -249,7 +249,7 @@ async fn signatures_and_ignored_parameters_do_not_identify_a_resource() {
             send(&endpoint, &format!("PUT /a?{}", query.replace('@', attempt)), "", "{}").await;
         }
         assert_eq!(rows(&endpoint).len(), resources, "{query}");
-        assert_eq!(endpoint.lock().effects, resources as u64, "{query}");
+        assert_eq!(endpoint.state.lock().effects, resources as u64, "{query}");
     }
 }
 

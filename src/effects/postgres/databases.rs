@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use sqlx::AssertSqlSafe;
 
 use super::services::EffectTables;
@@ -58,13 +58,9 @@ pub(crate) enum Client {
 }
 
 impl UnitDatabase {
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.discovered.known.lock()
-    }
-
     /// In the order of their discovery.
     pub(super) fn further_databases(&self) -> Vec<Self> {
-        self.known().further_databases.clone()
+        self.discovered.known.lock().further_databases.clone()
     }
 
     /// The main database comes first.
@@ -79,20 +75,20 @@ impl UnitDatabase {
     }
 
     pub(super) fn note_schema(&self, path: &str) {
-        self.known().schemas.push(path.to_owned());
+        self.discovered.known.lock().schemas.push(path.to_owned());
     }
 
     pub(super) fn applied_schemas(&self) -> Vec<String> {
-        self.known().schemas.clone()
+        self.discovered.known.lock().schemas.clone()
     }
 
     pub(super) fn note_user(&self, user: &str) {
-        self.known().users.insert(user.to_owned(), true);
+        self.discovered.known.lock().users.insert(user.to_owned(), true);
     }
 
     /// The users that clients can log in as, among those that were created or asked for.
     pub(super) fn logins(&self) -> Vec<String> {
-        let users = self.known().users.clone().into_iter();
+        let users = self.discovered.known.lock().users.clone().into_iter();
         users.filter(|(_, can_log_in)| *can_log_in).map(|(user, _)| user).collect()
     }
 
@@ -119,14 +115,14 @@ impl UnitDatabase {
     }
 
     async fn can_log_in(&self, user: &str) -> Result<bool, EnvError> {
-        let known = self.known().users.get(user).copied();
+        let known = self.discovered.known.lock().users.get(user).copied();
         if let Some(can_log_in) = known {
             return Ok(can_log_in);
         }
         // The runner's own tables are not audited.
         let exists =
             self.is_of_project() && user != OWNER && self.role_exists(user, "find a user").await?;
-        Ok(*self.known().users.entry(user.to_owned()).or_insert(exists))
+        Ok(*self.discovered.known.lock().users.entry(user.to_owned()).or_insert(exists))
     }
 
     /// The database that a client gets for this name. `means_main` decides whether a name that the
@@ -146,7 +142,7 @@ impl UnitDatabase {
         }
         let exists = self.is_of_project() && self.database_exists(name).await?;
         if exists && *client == Client::Dependency {
-            self.known().unaudited.push(name.to_owned());
+            self.discovered.known.lock().unaudited.push(name.to_owned());
             return Ok(name.to_owned());
         }
         let route = match &self.dedicated {
@@ -157,18 +153,18 @@ impl UnitDatabase {
                 }
                 self.catch_up(&added, &recording).await?;
                 let route = added.database_name().to_owned();
-                self.known().further_databases.push(added);
+                self.discovered.known.lock().further_databases.push(added);
                 route
             }
             _ => self.database_name().to_owned(),
         };
-        self.known().routes.insert(name.to_owned(), route.clone());
+        self.discovered.known.lock().routes.insert(name.to_owned(), route.clone());
         Ok(route)
     }
 
     fn known_route(&self, name: &str, client: &Client) -> Option<String> {
         let is_audited = self.dedicated_names().iter().any(|audited| audited == name);
-        let known = self.known();
+        let known = self.discovered.known.lock();
         let needs_no_audit = TEMPLATES.contains(&name)
             || *client == Client::Dependency && known.unaudited.iter().any(|other| other == name);
         if is_audited || needs_no_audit {

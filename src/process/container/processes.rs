@@ -11,7 +11,7 @@ use std::{fs, io};
 
 use bollard::Docker;
 use bollard::query_parameters::KillContainerOptionsBuilder;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use rustix::process::Signal;
 use tokio::runtime::Handle;
 
@@ -56,26 +56,22 @@ pub(in crate::process) struct Member {
 #[derive(Debug)]
 pub(in crate::process) struct Registration(pub Arc<Container>);
 
-fn running() -> MutexGuard<'static, BTreeMap<u32, Arc<Container>>> {
-    RUNNING.lock()
-}
-
 /// Numbers take turns, so that the id of an exited process is not soon that of another.
 pub(super) fn free_number() -> io::Result<u32> {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let mut numbers =
         (0..MAX_NUMBER).map(|_| COUNT.fetch_add(1, Ordering::Relaxed) % MAX_NUMBER + 1);
-    let free = numbers.find(|number| !running().contains_key(number));
+    let free = numbers.find(|number| !RUNNING.lock().contains_key(number));
     free.ok_or_else(|| io::Error::other(format!("{MAX_NUMBER} containers are running already")))
 }
 
 pub(in crate::process) fn with_tag(tag: &str) -> Option<Arc<Container>> {
-    running().values().find(|container| container.tag == tag).cloned()
+    RUNNING.lock().values().find(|container| container.tag == tag).cloned()
 }
 
 /// `None` for a pid of the runner's namespace, and once the container has exited.
 pub(in crate::process) fn member(id: u32) -> Option<Member> {
-    let container = running().get(&(id >> PID_BITS)).cloned()?;
+    let container = RUNNING.lock().get(&(id >> PID_BITS)).cloned()?;
     Some(Member { container, pid: id % (1 << PID_BITS) })
 }
 
@@ -86,7 +82,7 @@ pub(in crate::process) fn id_beside(reader: u32, pid: u32) -> u32 {
 
 /// The ids of the processes in containers on the runner's network.
 pub(in crate::process) fn on_host_network() -> Vec<u32> {
-    let mut containers: Vec<Arc<Container>> = running().values().cloned().collect();
+    let mut containers: Vec<Arc<Container>> = RUNNING.lock().values().cloned().collect();
     containers.retain(|container| !container.is_isolated);
     containers.iter().flat_map(|container| container.members()).collect()
 }
@@ -144,7 +140,7 @@ pub(in crate::process) fn state_in(folder: &Path) -> Option<char> {
 impl Container {
     pub(super) fn register(self) -> Registration {
         let container = Arc::new(self);
-        running().insert(container.number, Arc::clone(&container));
+        RUNNING.lock().insert(container.number, Arc::clone(&container));
         Registration(container)
     }
 
@@ -223,7 +219,7 @@ impl Member {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        running().remove(&self.0.number);
+        RUNNING.lock().remove(&self.0.number);
         // It still runs if its start was cancelled.
         let _ = self.0.signal_main(KILL);
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
 use async_trait::async_trait;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 use self::summary::TrafficSummary;
 use super::faults::RequestFaults;
@@ -59,7 +59,7 @@ impl Traffic {
 impl Drop for Traffic {
     fn drop(&mut self) {
         self.faults.abandon();
-        let record = self.hooks.summary().to_record(self.broker);
+        let record = self.hooks.summary.lock().to_record(self.broker);
         self.hooks.recorder.record(Event::Script(record));
     }
 }
@@ -72,10 +72,6 @@ struct Hooks {
 }
 
 impl Hooks {
-    fn summary(&self) -> MutexGuard<'_, TrafficSummary> {
-        self.summary.lock()
-    }
-
     fn on_frame(&self, frame: &Frame, meaning: &Meaning) -> Option<FrameInjection> {
         let kind = recorded_kind(frame, meaning);
         if let Some(kind) = kind {
@@ -86,11 +82,11 @@ impl Hooks {
         if kind == Some(FrameKind::Publish)
             && let Some(loss) = self.faults.loss_of(frame)
         {
-            self.summary().add(exchange, None);
+            self.summary.lock().add(exchange, None);
             return Some(loss);
         }
         let selected = self.faults.on_frame(frame, meaning);
-        self.summary().add(exchange, selected.map(|(_, handling)| handling));
+        self.summary.lock().add(exchange, selected.map(|(_, handling)| handling));
         let (id, handling) = selected?;
         Some(FrameInjection { fault: id.to_string(), does: handling.proxy_action })
     }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 use crate::brokers::UnitNames;
 use crate::completion::rules::acks::{self, Habits};
@@ -121,56 +121,52 @@ impl State {
 }
 
 impl Consumption {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock()
-    }
-
     pub(super) fn has_seen(&self, worker: &str, activity: Activity) -> bool {
-        self.lock().activities_by_worker.get(worker).is_some_and(|seen| seen.contains(&activity))
+        self.0.lock().activities_by_worker.get(worker).is_some_and(|seen| seen.contains(&activity))
     }
 
     pub(super) fn has_joined(&self, process: &Process) -> bool {
-        self.lock().group_members.contains(process)
+        self.0.lock().group_members.contains(process)
     }
 
     pub(super) fn has_asked_to_join(&self, process: &Process) -> bool {
-        self.lock().applicants.contains(process)
+        self.0.lock().applicants.contains(process)
     }
 
     pub(super) fn awaits_assignment(&self, process: &Process) -> bool {
-        self.lock().unassigned.contains(process)
+        self.0.lock().unassigned.contains(process)
     }
 
     /// Follows the next rebalance of a process, if it is in a Kafka group.
     pub(super) fn expect_rebalance(&self, member: &Process) {
         if self.has_joined(member) {
-            self.lock().rebalances.insert(member.clone(), RebalanceStage::Expected);
+            self.0.lock().rebalances.insert(member.clone(), RebalanceStage::Expected);
         }
     }
 
     /// Follows a rebalance that needs no new instance.
     pub(super) fn begin_rebalance(&self, member: &Process) {
-        self.lock().rebalances.insert(member.clone(), RebalanceStage::Begun);
+        self.0.lock().rebalances.insert(member.clone(), RebalanceStage::Begun);
     }
 
     pub(super) fn rebalance_stage(&self, member: &Process) -> Option<RebalanceStage> {
-        self.lock().rebalances.get(member).copied()
+        self.0.lock().rebalances.get(member).copied()
     }
 
     pub(super) fn note_evicted(&self, process: &Process) {
-        self.lock().group_members.remove(process);
+        self.0.lock().group_members.remove(process);
     }
 
     pub(super) fn note_fetch(&self, process: &Process) {
-        *self.lock().fetches.entry(process.clone()).or_default() += 1;
+        *self.0.lock().fetches.entry(process.clone()).or_default() += 1;
     }
 
     pub(super) fn fetch_count(&self, process: &Process) -> u64 {
-        self.lock().fetches.get(process).copied().unwrap_or(0)
+        self.0.lock().fetches.get(process).copied().unwrap_or(0)
     }
 
     pub(super) fn is_self_managed(&self, destination: &str) -> bool {
-        self.lock().self_managed.contains(destination)
+        self.0.lock().self_managed.contains(destination)
     }
 }
 
@@ -187,16 +183,16 @@ pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
     if JOIN_REQUESTS.contains(&frame.kind.as_str()) && !consumption.has_asked_to_join(process) {
         record_timeouts(context, process, frame);
     }
-    consumption.lock().follow_rebalance(process, frame);
+    consumption.0.lock().follow_rebalance(process, frame);
     let activity = match frame.kind.as_str() {
         kind if JOIN_RESPONSES.contains(&kind) => {
-            if consumption.lock().group_members.insert(process.clone()) {
+            if consumption.0.lock().group_members.insert(process.clone()) {
                 context.recorder.record(Event::Joined { process: process.clone() });
             }
             return;
         }
         SUBSCRIBE => {
-            consumption.lock().applicants.insert(process.clone());
+            consumption.0.lock().applicants.insert(process.clone());
             return note_subscription_type(context, process, frame);
         }
         OFFSET_FETCH => Activity::FetchesOffsets,
@@ -250,7 +246,7 @@ pub(in crate::run) fn note_schema_change(context: &UnitContext, process: &Proces
 fn note_activity(context: &UnitContext, process: &Process, activity: Activity) {
     let consumption = &context.supervisor().consumption;
     let worker = context.worker_name(process).to_owned();
-    consumption.lock().activities_by_worker.entry(worker).or_default().insert(activity);
+    consumption.0.lock().activities_by_worker.entry(worker).or_default().insert(activity);
 }
 
 /// A service chooses the type itself, whatever the scenario's topology says.
@@ -289,7 +285,7 @@ pub(crate) fn has_group(references: &[History], broker: BrokerKind) -> bool {
 }
 
 fn note_self_managed(context: &UnitContext, destination: &str) {
-    if context.supervisor().consumption.lock().self_managed.insert(destination.to_owned()) {
+    if context.supervisor().consumption.0.lock().self_managed.insert(destination.to_owned()) {
         context.recorder.record(Event::SelfManaged { destination: destination.to_owned() });
     }
 }

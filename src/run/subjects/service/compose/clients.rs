@@ -22,7 +22,7 @@ pub(in crate::run) fn container_address(client: SocketAddr, anchor: IpAddr) -> I
 
 /// Notes that this address has connected, and returns its process. A dependency has none.
 pub(in crate::run) fn identify(context: &UnitContext, address: IpAddr) -> Option<Process> {
-    let mut clients = super::of(context)?.clients();
+    let mut clients = super::of(context)?.clients.lock();
     clients.seen.insert(address);
     clients.processes.get(&address).cloned()
 }

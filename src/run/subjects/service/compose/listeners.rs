@@ -4,7 +4,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, OnceLock, Weak};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 use super::clients::{self, container_address};
 use crate::containers::compose::network::Anchor;
@@ -88,7 +88,7 @@ impl Listeners {
 
     /// Also closes the connections through the proxies.
     pub(super) fn close(&self) {
-        self.proxies().clear();
+        self.proxies.lock().clear();
     }
 
     fn serve_proxy(
@@ -109,7 +109,7 @@ impl Listeners {
                 None => Client::Dependency(Arc::clone(context.proxies()?.connections_to(server))),
             })
         };
-        self.proxies().push(proxy.serve_also(incoming, identify));
+        self.proxies.lock().push(proxy.serve_also(incoming, identify));
     }
 
     fn serve_endpoint(&self, name: &str, incoming: Incoming, anchor: Option<IpAddr>) {
@@ -126,10 +126,6 @@ impl Listeners {
 
     fn context(&self) -> Option<Arc<UnitContext>> {
         self.context.get()?.upgrade()
-    }
-
-    fn proxies(&self) -> MutexGuard<'_, Vec<TcpProxy>> {
-        self.proxies.lock()
     }
 }
 

@@ -19,7 +19,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::future::try_join_all;
-use parking_lot::MutexGuard;
 use tokio::sync::Mutex;
 
 use self::clients::{Clients, is_running_worker};
@@ -95,7 +94,7 @@ pub(in crate::run) fn is_gateway(context: &UnitContext, remote: &SocketAddr) -> 
 pub(super) async fn anchor_of(context: &UnitContext, process: &Process) -> Option<Arc<Anchor>> {
     let compose = of(context)?;
     let instances = compose.instances.lock().await;
-    let clients = compose.clients();
+    let clients = compose.clients.lock();
     let mut anchors = instances.values().flatten();
     anchors.find(|anchor| clients.processes.get(&anchor.address) == Some(process)).cloned()
 }
@@ -135,7 +134,7 @@ pub(super) async fn place(
     let mut by_service = compose.instances.lock().await;
     let instances = by_service.entry(service.name.clone()).or_default();
     let is_free = |anchor: &Arc<Anchor>| {
-        let occupant = compose.clients().processes.get(&anchor.address).cloned();
+        let occupant = compose.clients.lock().processes.get(&anchor.address).cloned();
         !occupant.is_some_and(|occupant| is_running_worker(context, &occupant))
     };
     let index = instances.iter().position(is_free).unwrap_or(instances.len());
@@ -144,7 +143,7 @@ pub(super) async fn place(
         compose.listeners.open_loopback(context, &anchor).await?;
         instances.push(anchor);
     }
-    compose.clients().processes.insert(instances[index].address, process.clone());
+    compose.clients.lock().processes.insert(instances[index].address, process.clone());
     let mut template = sandbox.template(version, &instances[index]);
     template.body.stop_signal.clone_from(&version.stop_signal);
     context.spawner.set_template(format!("{}/{process}", context.mark), template);
@@ -292,11 +291,7 @@ impl ComposeUnit {
         };
         let mut others = project.services.values().filter(|other| other.name != service.name);
         !others.any(|other| project.uses(service, other))
-            && !self.clients().seen.contains(&dependency.anchor.address)
-    }
-
-    fn clients(&self) -> MutexGuard<'_, Clients> {
-        self.clients.lock()
+            && !self.clients.lock().seen.contains(&dependency.anchor.address)
     }
 
     fn dependencies(&self) -> Vec<Arc<RunningDependency>> {

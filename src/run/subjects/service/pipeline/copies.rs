@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 use crate::brokers::{BrokerError, StoredMessage, UnitNames, kafka, pulsar};
 use crate::checks::format_count;
@@ -20,16 +20,12 @@ use crate::spec::FaultSpec;
 pub(in crate::run) struct Copies(Mutex<BTreeMap<String, Vec<StoredMessage>>>);
 
 impl Copies {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Vec<StoredMessage>>> {
-        self.0.lock()
-    }
-
     pub(in crate::run) fn in_topic(&self, topic: &str) -> Vec<StoredMessage> {
-        self.lock().get(topic).cloned().unwrap_or_default()
+        self.0.lock().get(topic).cloned().unwrap_or_default()
     }
 
     pub(in crate::run) fn is_empty(&self) -> bool {
-        self.lock().is_empty()
+        self.0.lock().is_empty()
     }
 }
 
@@ -104,7 +100,7 @@ async fn copy(
     }
     let count = messages.len() as u64;
     let supervisor = context.supervisor();
-    supervisor.copies.lock().entry(topic.to_owned()).or_default().extend(messages);
+    supervisor.copies.0.lock().entry(topic.to_owned()).or_default().extend(messages);
     supervisor.note_progress();
     context.deadline.note_progress();
     Ok(count)
