@@ -351,6 +351,7 @@ macro_rules! display_as_serialized {
     )+};
 }
 display_as_serialized!(
+    action::Action,
     BrokerKind,
     ServerKind,
     Failpoint,

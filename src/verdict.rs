@@ -324,13 +324,10 @@ pub struct Durations {
     /// Longest time from an effect's commit to the return of its ACK.
     pub ack_latency_ms: Option<u64>,
     /// Longest time between two confirmed publishes while a server was down.
-    #[serde(default)]
     pub unconfirmed_ms: Option<u64>,
     /// Longest time between two deliveries while a server was down.
-    #[serde(default)]
     pub undelivered_ms: Option<u64>,
     /// Longest time from a server's return to the next successful call.
-    #[serde(default)]
     pub recovery_ms: Option<u64>,
 }
 

@@ -1,11 +1,9 @@
 //! The calls and faults that a script can use.
 
-use std::fmt;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{BrokerKind, serialized_name};
+use super::BrokerKind;
 
 /// A client call, a fault or a wait.
 #[derive(
@@ -247,11 +245,5 @@ impl Action {
             | Self::TerminateDeadLetterTopics => is_pulsar,
             _ => true,
         }
-    }
-}
-
-impl fmt::Display for Action {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&serialized_name(self))
     }
 }

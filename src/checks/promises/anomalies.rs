@@ -18,30 +18,23 @@ use crate::wire::catalog;
 /// A publish that takes this long without a fault is an anomaly.
 const SLOW_PUBLISH: u64 = 5 * SECOND;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(crate) enum Anomaly {
+    #[error("an error from `{0}`")]
     CallError(Action),
+    #[error("a failed publish")]
     PublishError,
     /// An abnormal error response, which the client may hide from the application.
+    #[error("the broker's error {0}")]
     BrokerError(&'static str),
+    #[error("a message that is stored twice")]
     StoredTwice,
+    #[error("a message that is delivered twice")]
     DeliveredTwice,
+    #[error("a slow publish")]
     SlowPublish,
+    #[error("a stall")]
     Stall,
-}
-
-impl fmt::Display for Anomaly {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::CallError(call) => write!(f, "an error from `{call}`"),
-            Self::PublishError => f.write_str("a failed publish"),
-            Self::BrokerError(name) => write!(f, "the broker's error {name}"),
-            Self::StoredTwice => f.write_str("a message that is stored twice"),
-            Self::DeliveredTwice => f.write_str("a message that is delivered twice"),
-            Self::SlowPublish => f.write_str("a slow publish"),
-            Self::Stall => f.write_str("a stall"),
-        }
-    }
 }
 
 /// What went wrong in a script, each with one example.

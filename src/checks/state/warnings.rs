@@ -41,9 +41,11 @@ pub(crate) enum Warning {
     Batching(Vec<(String, Dependence)>),
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(crate) enum Refusal {
+    #[error("{}", describe_error_code(.state))]
     Sql { state: String },
+    #[error("status {status} from `{endpoint}`")]
     Http { endpoint: String, status: u16 },
 }
 
@@ -160,15 +162,6 @@ impl Warning {
             Self::Crashed { .. } | Self::Batching(_) => BTreeSet::new(),
             Self::Refused { events, .. } | Self::ChangedBody { events, .. } => events.clone(),
             Self::Unfinished { dead_lettered, without_effect } => dead_lettered | without_effect,
-        }
-    }
-}
-
-impl fmt::Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Sql { state } => f.write_str(&describe_error_code(state)),
-            Self::Http { endpoint, status } => write!(f, "status {status} from `{endpoint}`"),
         }
     }
 }

@@ -2,7 +2,6 @@
 //! and saves it as a suite. This cannot change a verdict.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -218,10 +217,13 @@ impl FailedSeed<'_> {
 
 /// The kind of a failure, which shrinking must preserve. One check can fail on both losses and
 /// duplicates, so these two go by the affected events.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(super) enum Violation {
+    #[error("lost events")]
     Lost,
+    #[error("duplicated effects")]
     Duplicated,
+    #[error("failed `{0}` check")]
     Check(String),
 }
 
@@ -244,15 +246,5 @@ impl Violation {
     fn events_in(&self, cell: &CellReport) -> Option<Vec<u32>> {
         let (_, events) = violations(cell).find(|(violation, _)| violation == self)?;
         Some(events.iter().filter_map(|event| ordinal_of(event)).collect())
-    }
-}
-
-impl fmt::Display for Violation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Lost => f.write_str("lost events"),
-            Self::Duplicated => f.write_str("duplicated effects"),
-            Self::Check(name) => write!(f, "failed `{name}` check"),
-        }
     }
 }
