@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use super::unit::{FixedParts, UnitTarget};
-use super::{Cell, Unit, baseline};
-use super::{LeaseKind, ServerKey};
+use super::{Cell, LeaseKind, ServerKey, Unit, baseline};
 use crate::checks::{PinSubject, promises};
 use crate::names::{BrokerKind, EventSet, ServerKind, serialized_name};
 use crate::spec::script::{Action, Script, Step};

@@ -14,8 +14,7 @@ use crate::names::Outcome;
 use crate::names::identity::{Suffix, UnitId};
 use crate::plan::{Cell, Plan, Unit};
 use crate::run::execute::NextStageHook;
-use crate::verdict::races;
-use crate::verdict::{self, CellReport, RunEvidence, RunRecord};
+use crate::verdict::{self, CellReport, RunEvidence, RunRecord, races};
 
 /// Including the one that precedes every scenario.
 const BURSTS_AFTER_FAILURE: u32 = 4;

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::names::BrokerKind;
-use crate::suite::manifest::ClientReleases;
-use crate::suite::manifest::{ClientManifest, OtherVersion, WorkerManifest};
+use crate::suite::manifest::{ClientManifest, ClientReleases, OtherVersion, WorkerManifest};
 use crate::suite::problem::closest_match;
 
 pub(super) fn version_placeholder(client: &ClientManifest) -> String {

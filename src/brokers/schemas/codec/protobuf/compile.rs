@@ -15,9 +15,8 @@ use protox::file::{File, FileResolver, GoogleFileResolver};
 use super::super::error::LoadError;
 use super::super::files::read_text;
 use super::super::json::without_comments;
-use super::bundled;
-use super::descriptor_set;
 use super::roots::buf_roots;
+use super::{bundled, descriptor_set};
 
 const MAX_FILES: usize = 1000;
 
