@@ -7,15 +7,11 @@ use std::time::{Duration, Instant};
 use super::forwarding::{Connection, PendingReceipt};
 use super::late_delivery::LateRequest;
 use super::unit_connections::ConnectionControl;
-#[cfg(feature = "servers")]
 use crate::spec::frame::FrameAction;
-#[cfg(feature = "servers")]
 use crate::spec::interaction::{Action, Handling};
 use crate::wait;
 use crate::wire::catalog::Effect;
-use crate::wire::operation::InterceptedFrame;
-#[cfg(feature = "servers")]
-use crate::wire::operation::Side;
+use crate::wire::operation::{InterceptedFrame, Side};
 use crate::wire::refusal::{ClosedProducer, Refusal};
 use crate::wire::{BrokerError, Direction, ErrorInjection, Frame, SqlError};
 
@@ -70,7 +66,6 @@ pub enum ProxyAction {
 
 impl ProxyAction {
     /// The proxy's part of a suite's frame action.
-    #[cfg(feature = "servers")]
     pub(crate) fn from_frame_action(action: FrameAction, ack_timeout_ms: Option<u64>) -> Self {
         match action {
             FrameAction::Drop => Self::Drop,
@@ -94,7 +89,6 @@ impl ProxyAction {
 
     /// The proxy's part of an action of the interaction model. Without an `error_response`, a
     /// request fails by losing its connection.
-    #[cfg(feature = "servers")]
     pub(crate) fn for_interaction(
         action: Action,
         side: Side,

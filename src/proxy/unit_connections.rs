@@ -208,18 +208,15 @@ impl UnitConnections {
         }
     }
 
-    #[cfg(feature = "servers")]
     pub(crate) fn follow_generated_ids(&self, ids: Arc<crate::wire::generated_ids::GeneratedIds>) {
         self.event_index.lock().follow(ids);
     }
 
     /// Replaces `strike` of the unit's hooks.
-    #[cfg(feature = "servers")]
     pub(crate) fn set_frame_hook(&self, hook: FrameHook) {
         let _ = self.frame_hook.set(hook);
     }
 
-    #[cfg(feature = "servers")]
     pub(crate) fn set_adapter(&self, adapter: Arc<dyn RequestAdapter>) {
         let _ = self.adapter.set(adapter);
     }
@@ -232,12 +229,10 @@ impl UnitConnections {
         Some(ConnectionControl { unit, process: NO_PROCESS, conditions })
     }
 
-    #[cfg(feature = "servers")]
     pub(crate) fn set_login_hook(&self, hook: LoginHook) {
         let _ = self.login_hook.set(hook);
     }
 
-    #[cfg(feature = "servers")]
     pub(crate) fn set_setting_hook(&self, hook: SettingHook) {
         let _ = self.setting_hook.set(hook);
     }
@@ -247,7 +242,6 @@ impl UnitConnections {
         self.conditions.send_modify(|conditions| conditions.set(scope, condition));
     }
 
-    #[cfg(feature = "servers")]
     pub(crate) fn refuses_all(&self) -> bool {
         self.conditions.borrow().unit_wide == NetworkCondition::Refused
     }
