@@ -25,11 +25,7 @@ use crate::verdict::{REVISION, RunRecord, RunReport};
 
 /// The files to which the plan's units write their histories.
 pub(crate) fn planned_histories(dir: &Path, plan: &Plan) -> HistoryFiles {
-    let mut files = HistoryFiles::new();
-    for unit in &plan.units {
-        files.insert(unit.id.clone(), Ok(dir.join(unit.history_path())));
-    }
-    files
+    plan.units.iter().map(|unit| (unit.id.clone(), Ok(dir.join(unit.history_path())))).collect()
 }
 
 /// Redacts a value, writes it atomically as JSON and returns the file's SHA-256.

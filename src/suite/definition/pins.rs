@@ -144,10 +144,8 @@ pub fn compile_glob(pattern: &str) -> Result<GlobMatcher, String> {
     if pattern.len() > MAX_GLOB_BYTES {
         return Err(format!("longer than {MAX_GLOB_BYTES} characters"));
     }
-    match Glob::new(pattern) {
-        Ok(glob) => Ok(glob.compile_matcher()),
-        Err(error) => Err(error.kind().to_string()),
-    }
+    let glob = Glob::new(pattern).map_err(|error| error.kind().to_string())?;
+    Ok(glob.compile_matcher())
 }
 
 pub(in crate::suite) fn validate_pins(
