@@ -264,5 +264,7 @@ fn a_record_of_a_conflict_is_a_question_only_after_a_retry_that_ends_right() {
     let stale = [Read(1), Commit(2), LogConflict(1), Retry(1), Commit(1)];
     assert_eq!(race_of(&[sell_last_seat], &stale).tables().len(), 2);
     let unaware = [Commit(2), LogConflict(1), Commit(1)];
-    assert_eq!(race_of(&[sell_last_seat], &unaware).tables().len(), 1);
+    let race = race_of(&[sell_last_seat], &unaware);
+    let in_commit_order = Vec::from_iter(race.orders[1].changes.iter().map(|(table, _)| table));
+    assert_eq!(in_commit_order, ["conflicts"]);
 }
