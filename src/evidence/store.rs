@@ -30,7 +30,7 @@ pub(crate) fn find_history(out: &Path, unit: &str) -> String {
 
 /// Whether a history takes too much memory to be loaded beside others.
 pub(crate) fn is_large(path: &Path) -> bool {
-    is_compressed(path) && path.metadata().is_ok_and(|file| file.len() >= LARGE_FILE_BYTES)
+    is_compressed(path) && !path.metadata().is_ok_and(|file| file.len() < LARGE_FILE_BYTES)
 }
 
 /// The unit that a file in `histories/` is named after.
