@@ -103,7 +103,8 @@ impl Inputs {
         }
 
         if let Some(plan) = describe_plan(new_dir.path()) {
-            return format!("{plan}\nshows progress: {}", stderr.contains("plan: "));
+            let first_line = if subcommand == "try" { "running the service" } else { "plan: " };
+            return format!("{plan}\nshows progress: {}", stderr.contains(first_line));
         }
         let starter_suite = new_dir.path().join("at-least-once/killed-before-ack.yaml");
         fs::read_to_string(starter_suite)
