@@ -12,6 +12,7 @@ mod encoded;
 mod known;
 mod references;
 mod shapes;
+mod source_line;
 mod store_log;
 mod user_text;
 #[cfg(test)]
@@ -35,6 +36,7 @@ pub(crate) use self::references::{
     externalize, inherit_variable, literal_parts, register_process, resolve_references,
     unresolved_references,
 };
+pub(crate) use self::source_line::SourceLine;
 pub(crate) use self::store_log::StoreLogFilter;
 pub(crate) use self::user_text::{
     is_user_word, redact_broker_log, redact_log, redact_stored, register_arguments, register_path,

@@ -70,6 +70,15 @@ fn a_yaml_file_overrides_its_properties() {
 }
 
 #[test]
+fn a_yaml_error_quotes_no_password() {
+    for entry in ["{password:example-Zq7x}", "password example-Zq7x: a"] {
+        let text = format!("broker: kafka\nsasl:\n  {entry}\n");
+        let error = load(&text).map(drop).unwrap_err().to_string();
+        assert!(!error.contains(PASSWORD), "{error}");
+    }
+}
+
+#[test]
 fn an_error_gives_the_fix_and_no_password() {
     for (from, to, expected) in [
         ("9093", "9093\\\nsasl.password=example-Zq7x", "`bootstrap.servers`"),

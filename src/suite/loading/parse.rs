@@ -10,6 +10,7 @@ use serde_saphyr::{Error, Location, Options};
 use super::lookalikes;
 use super::recovery::Recovery;
 use crate::erased::Erased;
+use crate::evidence::secrets::SourceLine;
 use crate::spec::duration::DurationSpec;
 use crate::suite::expand::MappedText;
 use crate::suite::keywords::{self, Presence};
@@ -68,8 +69,11 @@ pub(crate) fn parse_document_with_line<T: DeserializeOwned>(text: &str) -> Resul
         let is_missing = matches!(cause, Error::SerdeMissingField { .. });
         let Some(location) = cause.location().filter(|_| !is_missing) else { return message };
         let number = location.line();
-        let line = usize::try_from(number.saturating_sub(1)).ok().and_then(|n| text.lines().nth(n));
-        match line.and_then(|line| line.trim_start().split_once(':')) {
+        let index = usize::try_from(number.saturating_sub(1)).unwrap_or(usize::MAX);
+        let preceding: String = text.split_inclusive('\n').take(index).collect();
+        let line = SourceLine::new(&preceding, text.lines().nth(index).unwrap_or_default());
+        let message = line.redact_message(&message);
+        match line.visible.trim_start().split_once(':') {
             Some((key, _)) => format!("line {number}, `{key}`: {message}"),
             None => format!("line {number}: {message}"),
         }

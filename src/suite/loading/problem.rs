@@ -7,6 +7,7 @@ use std::ops::Range;
 use annotate_snippets::{AnnotationKind, Group, Level, Origin, Renderer, Snippet, Title};
 use serde::Serialize;
 
+use crate::evidence::secrets::SourceLine;
 use crate::suite::rule::{Rule, Severity};
 use crate::suite::source::is_unprintable;
 
@@ -118,9 +119,8 @@ impl Problem {
         text: &str,
         lines: &LineIndex,
         mut range: Range<usize>,
-        details: ProblemDetails,
+        mut details: ProblemDetails,
     ) -> Self {
-        let details = details.finalize(rule);
         // A problem at the end of the file is shown after its last character.
         if range.start >= text.len() {
             let text_end = text.trim_end_matches('\n').len();
@@ -131,14 +131,26 @@ impl Problem {
         let column = lines.count_chars(&text[line_range.start..range.start]) + 1;
         let end = column + lines.count_chars(&text[range.clone()]);
         let end = u32::try_from(end).unwrap_or(u32::MAX);
+        // Searching a huge line for each of its problems would take quadratic time.
+        let searched_end = line_range.end.min(line_range.start + MAX_LINE_BYTES);
+        let searched = &text[line_range.start..text.floor_char_boundary(searched_end)];
+        let source = SourceLine::new(&text[..line_range.start], searched);
+        let redacted = source.redacted();
+        details.message = source.redact_message(&details.message);
+        details.help = details.help.map(|help| source.redact_message(&help));
+        details.note = details.note.map(|note| source.redact_message(&note));
+        let details = details.finalize(rule);
         let title = title(rule, details.severity(rule), &details.message);
         // The renderer gets only this line, because it would otherwise scan the whole file.
         let group = if line_range.len() > MAX_LINE_BYTES {
             title.element(Origin::path(file).line(line).char_column(column))
         } else {
-            let range_in_line = range.start - line_range.start..range.end - line_range.start;
+            let mut range_in_line = range.start - line_range.start..range.end - line_range.start;
+            if range_in_line.end > source.visible.len() {
+                range_in_line = range_in_line.start.min(source.visible.len())..redacted.len();
+            }
             let carets = AnnotationKind::Primary.span(range_in_line).label("");
-            let snippet = Snippet::source(&text[line_range]).line_start(line).path(file);
+            let snippet = Snippet::source(redacted.as_str()).line_start(line).path(file);
             title.element(snippet.annotation(carets))
         };
         let rendered = render(group, &details);
@@ -321,6 +333,27 @@ pub use crate::compat::suite::loading::problem::*;
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_secret_is_redacted_in_the_source_line_and_the_message() {
+        let separators = [": ", ": \"", ": @", ": *", ": !", ": {", ": ü: ", ":", " ", ": |\n   "];
+        for separator in separators {
+            let text = format!("env:\n\tAPI_PASSWORD{separator}Zq7xPlant9");
+            let details = ProblemDetails::new("found `Zq7xPlant9`");
+            let problem =
+                Problem::at(Rule::BadSyntax, "f", &text, text.len() - 2..text.len(), details);
+            assert_eq!(problem.message, "found `***`");
+            assert!(!problem.rendered.contains("Zq7x"), "{problem}");
+        }
+    }
+
+    #[test]
+    fn a_line_without_a_secret_is_quoted_in_full() {
+        for text in ["PARTITION_KEY: order_id", "API_PASSWORD: '{env:OTHER}'"] {
+            let problem = Problem::at(Rule::BadSyntax, "f", text, 0..1, ProblemDetails::new("m"));
+            assert!(problem.rendered.contains(text), "{problem}");
+        }
+    }
 
     #[test]
     fn suggests_a_close_word_or_lists_all() {
