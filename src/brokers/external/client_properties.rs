@@ -31,6 +31,13 @@ pub(crate) enum PropertiesError {
     Address,
     #[error("invalid `security.protocol`; use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")]
     Protocol,
+    #[error("`security.protocol` has a `#` comment in its value; move it to a line of its own")]
+    ProtocolComment,
+    #[error(
+        "no {0} found in `sasl.jaas.config`; write {0}=\"…\", close each quote, and end each \
+         continued line with a backslash that no space follows"
+    )]
+    JaasLogin(&'static str),
     #[error(
         "`sasl.mechanism` is missing or unsupported; use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512"
     )]
@@ -100,6 +107,7 @@ impl ClientProperties {
             "SSL" => (true, false),
             "SASL_PLAINTEXT" => (false, true),
             "SASL_SSL" => (true, true),
+            _ if name.contains('#') => return Err(PropertiesError::ProtocolComment),
             _ => return Err(PropertiesError::Protocol),
         };
         Ok(SecurityProtocol { has_tls, has_sasl })
@@ -111,10 +119,15 @@ impl ClientProperties {
 
     /// `name` is `username` or `password`.
     pub(super) fn login(&self, name: &'static str) -> Result<String, PropertiesError> {
-        let of_java = self.get(&["sasl.jaas.config"]).and_then(|jaas| jaas_option(jaas, name));
+        let jaas = self.get(&["sasl.jaas.config"]);
+        let of_java = jaas.and_then(|jaas| jaas_option(jaas, name));
         let key = format!("sasl.{name}");
         let of_librdkafka = self.get(&[key.as_str()]).map(String::from);
-        let value = of_java.or(of_librdkafka).ok_or(PropertiesError::Login(name))?;
+        let missing = match jaas {
+            Some(_) => PropertiesError::JaasLogin(name),
+            None => PropertiesError::Login(name),
+        };
+        let value = of_java.or(of_librdkafka).ok_or(missing)?;
         if PLACEHOLDER.is_match(&value) {
             return Err(PropertiesError::Placeholder(name));
         }

@@ -150,6 +150,13 @@ impl ClusterFile {
         if protocol.has_sasl && self.sasl.is_none() {
             self.sasl = Some(Sasl::from_properties(&properties)?);
         }
+        if self.sasl.is_none() && properties.login("username").is_ok() {
+            tracing::warn!(
+                "the SASL login in {} is ignored; set `security.protocol` to SASL_SSL or \
+                 SASL_PLAINTEXT",
+                path.display()
+            );
+        }
         if !has_tls || self.ca_file.is_some() {
             return Ok(());
         }

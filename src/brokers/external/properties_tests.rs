@@ -87,7 +87,8 @@ fn an_error_gives_the_fix_and_no_password() {
         ("SASL_SSL", PASSWORD, "`security.protocol`"),
         ("SASL_SSL", "SSL\nssl.key.location=key.pem", "client certificates"),
         ("SCRAM-SHA-512", "OAUTHBEARER", "`sasl.mechanism`"),
-        ("\";", ";", "no password"),
+        ("\";", ";", "close each quote"),
+        ("SASL_SSL", "SASL_SSL # prod", "comment"),
         ("\";", "\\u\";", "line 4"),
         (PASSWORD, "${env:PASSWORD}", "placeholder"),
     ] {
