@@ -18,6 +18,8 @@ pub(crate) enum ProgramError {
         "program `{0}` not found: check PATH, or give its path relative to the current directory"
     )]
     NotFound(String),
+    #[error("program `{0}` not found: replace its no-break space with a regular space")]
+    NoBreakSpace(String),
     #[error(transparent)]
     Schema(#[from] migrations::SchemaError),
     #[error("schema file `{schema}` does not define `{name}`: check the effects table and column")]
@@ -91,6 +93,9 @@ pub fn check_command_and_schema(
 fn check_command_in(directory: &Path, command: &[String]) -> Result<(), ProgramError> {
     match command.first() {
         Some(program) if !can_be_found(directory, program) => {
+            if program.contains(['\u{a0}', '\u{202f}']) {
+                return Err(ProgramError::NoBreakSpace(program.clone()));
+            }
             Err(ProgramError::NotFound(program.clone()))
         }
         _ => Ok(()),
