@@ -39,6 +39,8 @@ struct EventState {
     commit_index: Option<usize>,
     /// Since its latest commit.
     has_read: bool,
+    /// Whether a read is pipelined behind its unconfirmed commit, and so outlasts its turn.
+    has_read_ahead: bool,
     /// The number of commits when it lost its turn after a read.
     interrupted_at: Option<usize>,
     paused: Option<Process>,
@@ -68,10 +70,17 @@ impl Gate {
     ) -> bool {
         let is_poll = !statement.has_id && self.polls.contains(&statement.text);
         let position = self.events.iter().position(|state| state.event == event);
-        let Some(index) = position.filter(|_| !is_poll) else { return false };
+        let Some(index) = position else { return false };
+        if is_poll {
+            // The handler can send the same query.
+            return statement.reads && self.awaits_turn(event, process);
+        }
         let state = &mut self.events[index];
         let point = state.points.advance(statement);
-        state.is_committing |= point.is_some_and(|point| point.is_commit);
+        let is_commit = point.is_some_and(|point| point.is_commit);
+        state.has_read_ahead |= state.is_committing && statement.reads;
+        state.has_read_ahead &= !is_commit;
+        state.is_committing |= is_commit;
         state.is_at_commit = statement.commits && !statement.writes;
         state.commit_index = None;
         state.has_read |= statement.reads;
@@ -114,6 +123,7 @@ impl Gate {
             self.commits.insert(state.commit_index.take().unwrap_or(self.commits.len()), event);
             if self.turns.front() == Some(&event) {
                 self.turns.pop_front();
+                state.interrupted_at = state.has_read_ahead.then_some(self.commits.len());
             }
         }
     }
@@ -199,6 +209,28 @@ mod tests {
             }
             assert_eq!(gate.has_split_transaction, is_split, "{before}; {after}");
         }
+    }
+
+    #[test]
+    fn a_read_behind_an_unconfirmed_commit_splits_the_next_transaction() {
+        for (pipelined, is_split) in [("read", true), ("write", false)] {
+            let mut gate = Gate::new(&[1, 2], None, BTreeSet::new());
+            gate.turns.extend([1, 2, 1]);
+            send(&mut gate, 1, "write, commit");
+            for (event, text) in [(1, pipelined), (2, "write, commit"), (1, "write, commit")] {
+                assert!(!send(&mut gate, event, text));
+                gate.on_commit(event);
+            }
+            assert_eq!(gate.has_split_transaction, is_split, "{pipelined}");
+        }
+    }
+
+    #[test]
+    fn a_query_that_is_also_a_poll_waits_for_its_turn() {
+        let mut gate = Gate::new(&[1, 2], None, [String::from("read")].into());
+        gate.turns.extend([1, 2]);
+        assert!(!send(&mut gate, 1, "read"));
+        assert!(send(&mut gate, 2, "read"));
     }
 
     #[test]
