@@ -29,7 +29,6 @@ fn declared_kinds(text: &str) -> Vec<&str> {
 }
 
 /// What a file's `kind` says about it.
-#[cfg(feature = "servers")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DeclaredKind {
     Service,
