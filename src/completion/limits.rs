@@ -57,6 +57,10 @@ limits! {
     DUE_TIME_LIMIT: Duration = Duration::from_secs(360);
     /// A Redis counter that lives longer is a statistic, and not a rate limit.
     RATE_WINDOW: Duration = Duration::from_secs(3600);
+    /// A service that pauses this long at every event is slow. A busy machine caused half of it.
+    OWN_PAUSE: Duration = Duration::from_millis(200);
+    /// A service that needs longer for each event is slow. Overloaded servers caused half of it.
+    BEYOND_OVERLOAD: Duration = Duration::from_millis(500);
     /// The delay before a restart grows by this much with each exit.
     RESTART_BACKOFF: Duration = Duration::from_millis(300);
     /// The events of one rolling restart then last about as long as a shutdown and a rebalance.

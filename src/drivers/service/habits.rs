@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::steps;
 use crate::checks::state::{footprints, recorded_tables};
-use crate::completion::limits::GROUP_EVENTS;
+use crate::completion::limits::{BEYOND_OVERLOAD, GROUP_EVENTS, OWN_PAUSE};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::names::Consumed;
@@ -13,11 +13,6 @@ use crate::evidence::event::table::{TableKind, events_in};
 use crate::evidence::starvation::Starvation;
 use crate::names::event_id::{event_id, ordinal_of};
 use crate::names::interaction::Operation;
-
-/// On a busy machine, the shortest pause of a fast service was about 0.1 s.
-const OWN_PAUSE: Duration = Duration::from_millis(200);
-/// Overloaded servers have slowed a fast service to about half of this for each event.
-const BEYOND_OVERLOAD: Duration = Duration::from_millis(500);
 
 /// The timeouts with which a worker joined its group, the shortest first.
 pub(super) fn timeouts_ms(history: &History, wanted: &str) -> Vec<u32> {
