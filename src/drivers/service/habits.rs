@@ -129,6 +129,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::evidence::event::table::{Row, Table};
 
     fn history(events: &[Value]) -> History {
         let mut text = String::new();
@@ -154,6 +155,36 @@ mod tests {
         assert_eq!(own_us(&[100, 200, 300], 0), 400);
         assert_eq!(own_us(&[100, 200, 300], 100), 0);
         assert_eq!(own_us(&[], 100), 300);
+    }
+
+    #[test]
+    fn a_service_is_partly_reached_if_one_of_its_used_topics_lacks_the_event() {
+        let input = |worker: &str, topic: &str, messages: u64| {
+            let input = Consumed {
+                worker: worker.into(),
+                topic: topic.into(),
+                messages,
+                ..Consumed::default()
+            };
+            json!({"consumed": input})
+        };
+        let output = |topic: &str, events: u32| {
+            let row = Row { events: (1..=events).map(event_id).collect(), ..Row::default() };
+            let table =
+                Table { aliases: vec![topic.into()], rows: Some(vec![row]), ..Table::default() };
+            json!({"table": table})
+        };
+        let serial = history(&[
+            output("placed", 2),
+            output("refused", 1),
+            input("billing", "placed", 2),
+            input("billing", "refused", 1),
+            input("mail", "refused", 1),
+            input("stock", "placed", 2),
+            input("stock", "unused", 0),
+        ]);
+        assert!(partly_reached(&serial, 1).is_empty());
+        assert_eq!(Vec::from_iter(partly_reached(&serial, 2)), ["billing"]);
     }
 
     #[test]

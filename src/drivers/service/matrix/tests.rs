@@ -344,8 +344,7 @@ fn shards_divide_the_scenarios_and_none_is_empty() {
     assert_eq!(in_shards(only("published-twice")), ["published-twice"; 3]);
 }
 
-#[test]
-fn a_pipeline_gets_the_essential_faults_of_each_service_and_copies_between_them() {
+fn pipeline() -> (Service, Behaviour) {
     let compose = serde_json::json!({"compose": {"files": ["compose.yaml"], "service": "orders"}});
     let shared: ProgramSpec = serde_json::from_value(compose).expect("a program");
     let mut service = service(false).with_others(&["relay", "billing"].map(String::from), &shared);
@@ -361,6 +360,31 @@ fn a_pipeline_gets_the_essential_faults_of_each_service_and_copies_between_them(
         step("billing", Database, Operation::Commit, "totals"),
         step("billing", Broker, Operation::Acknowledge, ""),
     ];
+    (service, behaviour)
+}
+
+#[test]
+fn an_ack_between_services_fails_only_if_the_last_event_reaches_each_topic() {
+    let (service, mut behaviour) = pipeline();
+    let check_ack = |behaviour: &Behaviour, disruption: Disruption| {
+        let matrices = Matrix::all(&service, behaviour);
+        let billing = matrices.iter().find(|one| one.flow.worker == "billing").expect("a flow");
+        let mut steps = billing.flow.steps.iter();
+        let ack = steps.position(|step| step.interaction.operation == Acknowledge).expect("an ACK");
+        billing.check(Combination::new(ack, disruption))
+    };
+    assert_eq!(check_ack(&behaviour, Disruption::Error), Ok(()));
+    behaviour.partly_reached.insert(String::from("billing"));
+    assert!(matches!(
+        check_ack(&behaviour, Disruption::Error),
+        Err(Obstacle::Untested { subject: "a failed ACK between services", .. })
+    ));
+    assert_eq!(check_ack(&behaviour, Disruption::KilledBefore), Ok(()));
+}
+
+#[test]
+fn a_pipeline_gets_the_essential_faults_of_each_service_and_copies_between_them() {
+    let (service, behaviour) = pipeline();
     let scenarios = Scenarios { service: &service, behaviour: &behaviour };
     let entries = Selection::default().apply(scenarios.candidates());
     let selected = entries.iter().filter(|entry| entry.choice == Choice::Selected);
