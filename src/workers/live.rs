@@ -247,7 +247,7 @@ impl LiveWorker {
         self.signals.terminate()
     }
 
-    /// Like [`Self::terminate`], but a service's container is stopped as Docker would stop it.
+    /// Like [`Self::terminate`], but a service's container gets its own stop signal, once.
     pub(crate) fn stop(&self) -> std::io::Result<()> {
         if self.container_stop_signal.is_none() {
             return self.terminate();
@@ -262,10 +262,11 @@ impl LiveWorker {
 
     /// Whether the signal is known to have no effect on it.
     pub(crate) fn discards(&self, signal: i32) -> bool {
-        if self.container_stop_signal.is_some() {
-            return processes::discards(self.pid, signal);
-        }
-        self.pids().into_iter().all(|pid| processes::discards(pid, signal))
+        let targets = match self.container_stop_signal {
+            Some(_) => processes::stop_targets(&self.tag),
+            None => Vec::from_iter(self.pids()),
+        };
+        !targets.is_empty() && targets.into_iter().all(|pid| processes::discards(pid, signal))
     }
 
     /// Its peak resident memory in KiB, if it was alive when it was killed or terminated.

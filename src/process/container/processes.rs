@@ -97,11 +97,57 @@ pub(crate) fn stop_signal(tag: &str) -> Option<i32> {
     with_tag(tag).map(|container| container.stop_signal)
 }
 
-/// Sends a container's stop signal only to pid 1, as Docker does. An init process forwards it, and
-/// many programs take a second signal for "quit now". Fails if the container has exited.
+/// Sends a container's stop signal to its [`stop_targets`]. Fails if the container has exited.
 pub(crate) fn stop(tag: &str) -> io::Result<()> {
     let container = with_tag(tag).ok_or(rustix::io::Errno::SRCH)?;
-    container.signal_main(container.stop_signal)
+    let targets = stop_targets(tag);
+    container.signal_main(container.stop_signal)?;
+    for child in targets.into_iter().filter_map(member).filter(|one| one.pid != INIT_PID) {
+        // A child that has just exited needs no signal.
+        let _ = container.relay.signal(child.pid, container.stop_signal);
+    }
+    Ok(())
+}
+
+/// The ids of the processes that get a container's stop signal.
+pub(crate) fn stop_targets(tag: &str) -> Vec<u32> {
+    let Some(container) = with_tag(tag) else { return Vec::new() };
+    let members = container.members();
+    let children = |parent: u32| {
+        Vec::from_iter(members.iter().copied().filter(|id| parent_of(*id) == Some(parent)))
+    };
+    // An init process in `sigwait` also seems to discard it, if its `wchan` cannot be read.
+    let is_discarding = |id: u32| is_shell(id) && discards(id, container.stop_signal);
+    down_to_receivers(container.main_id(), &is_discarding, &children)
+}
+
+/// A process that receives the signal may forward it, and many programs take a second one for
+/// "quit now". One that discards it, as `sh -c` does at pid 1, cannot. Its children then get the
+/// signal too, or they would work through the grace period and skip their shutdown code.
+fn down_to_receivers(
+    id: u32,
+    is_discarding: &dyn Fn(u32) -> bool,
+    children: &dyn Fn(u32) -> Vec<u32>,
+) -> Vec<u32> {
+    let mut ids = vec![id];
+    if is_discarding(id) {
+        for child in children(id) {
+            ids.extend(down_to_receivers(child, is_discarding, children));
+        }
+    }
+    ids
+}
+
+fn is_shell(id: u32) -> bool {
+    let command = fs::read_to_string(folder_of(id).join("cmdline")).unwrap_or_default();
+    let program = Path::new(command.split('\0').next().unwrap_or_default());
+    ["sh", "ash", "bash", "dash", "ksh", "zsh"].into_iter().any(|shell| program.ends_with(shell))
+}
+
+fn parent_of(id: u32) -> Option<u32> {
+    let status = fs::read_to_string(folder_of(id).join("status")).ok()?;
+    let digits = status.lines().find_map(|line| line.strip_prefix("PPid:"))?;
+    Some(id_beside(id, digits.trim().parse().ok()?))
 }
 
 /// Whether the kernel would discard a signal for this process: it ignores the signal, or is the
@@ -249,8 +295,17 @@ mod tests {
             let mut child = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("sh");
             child.stdout.as_mut().expect("a pipe").read_exact(&mut [0]).expect("a line");
             assert_eq!(discards(child.id(), Signal::TERM.as_raw()), is_discarded, "{action}");
+            assert!(is_shell(child.id()) && !is_shell(std::process::id()));
             child.wait().expect("it exits at the end of its input");
         }
+    }
+
+    #[test]
+    fn the_stop_signal_passes_a_shell_but_not_a_process_that_may_forward_it() {
+        let children = |parent: u32| if parent < 3 { vec![parent + 1] } else { Vec::new() };
+        assert_eq!(down_to_receivers(1, &|_| false, &children), [1]);
+        assert_eq!(down_to_receivers(1, &|id| id == 1, &children), [1, 2]);
+        assert_eq!(parent_of(std::process::id()), Some(std::os::unix::process::parent_id()));
     }
 
     #[test]
