@@ -6,7 +6,8 @@ use super::Event;
 use crate::evidence::History;
 use crate::names::client_setting::ClientSetting;
 
-/// A fault-free run has one for each distinct setting of each service.
+/// A fault-free run has one for each distinct setting of each service, and a redrive for the
+/// redriver's initial position.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UsedSetting {

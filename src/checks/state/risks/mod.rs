@@ -193,7 +193,9 @@ impl RiskRun<'_> {
             // If a denied setting failed every scenario, it would hide the results of the faults.
             _ if !self.faults.is_empty() || self.bad_message.is_some() => Assessment::NoEvidence,
             Risk::ReadUncommitted | Risk::StartLatest | Risk::LeaderAck => {
-                settings::assess(risk, self.histories[1])
+                // Only the run itself can have a redriver.
+                let histories = self.histories.into_iter().take(2);
+                Assessment::strongest(histories.map(|history| settings::assess(risk, history)))
             }
         }
     }

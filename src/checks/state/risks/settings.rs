@@ -6,7 +6,7 @@ use crate::evidence::History;
 use crate::evidence::event::setting::UsedSetting;
 use crate::names::client_setting::ClientSetting::{ProducerAcks, ReadsCommitted, StartsAtEarliest};
 
-pub(super) fn assess(risk: Risk, reference: &History) -> Assessment {
+pub(super) fn assess(risk: Risk, history: &History) -> Assessment {
     let (risky, safe, setting) = match risk {
         Risk::ReadUncommitted => {
             (ReadsCommitted(false), ReadsCommitted(true), "isolation.level=read_uncommitted")
@@ -17,9 +17,9 @@ pub(super) fn assess(risk: Risk, reference: &History) -> Assessment {
         Risk::LeaderAck => (ProducerAcks(1), ProducerAcks(-1), "acks=1"),
         _ => return Assessment::NoEvidence,
     };
-    let mut safe_uses = Vec::from_iter(UsedSetting::all_in(reference));
+    let mut safe_uses = Vec::from_iter(UsedSetting::all_in(history));
     safe_uses.retain(|used| used.setting == safe);
-    let mut risky_uses = Vec::from_iter(UsedSetting::all_in(reference));
+    let mut risky_uses = Vec::from_iter(UsedSetting::all_in(history));
     risky_uses.retain(|used| used.setting == risky);
     // With both values, the risky one may be that of a framework's client for its own topics.
     let has_both = |worker: &str| safe_uses.iter().any(|used| used.worker == worker);

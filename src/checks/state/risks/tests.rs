@@ -413,6 +413,31 @@ fn a_setting_is_a_risk_if_a_service_has_only_its_risky_value() {
     }
 }
 
+fn without_fault(risk: Risk, spec: &StateSpec, run: &History, serial: &History) -> Assessment {
+    let run = RiskRun {
+        spec,
+        histories: [run, serial, serial],
+        faults: &[],
+        bad_message: None,
+        is_partitioned: false,
+        has_idle_gap: false,
+        disturbs_input: true,
+    };
+    run.assess(risk)
+}
+
+#[test]
+fn a_safe_consumer_does_not_excuse_the_initial_position_of_its_redriver() {
+    let serial = history(3, &[used(json!({"starts_at_earliest": true}))]);
+    let assess = |is_earliest: bool| {
+        let used = json!({"worker": "redriver", "setting": {"starts_at_earliest": is_earliest}});
+        let run = history(3, &[(0, json!({"used_setting": used}))]);
+        without_fault(Risk::StartLatest, &StateSpec::default(), &run, &serial)
+    };
+    assert!(matches!(assess(false), Assessment::Observed(_)));
+    assert_eq!(assess(true), Assessment::Absent);
+}
+
 #[test]
 fn copies_for_every_event_are_a_risk_and_one_of_them_is_enough() {
     let judge = |run: &str, usual: &str| {
