@@ -25,6 +25,11 @@ const LEADER_ACK: Advice = Advice {
     headline: "a confirmed publish can be lost with the leader of its partition",
     fix: "Set `acks=all`, and `min.insync.replicas` to at least 2.",
 };
+const COALESCING: Advice = Advice {
+    headline: "a burst publishes only some messages of each key",
+    fix: "Publish a message for each event. If readers need only the latest one, declare the \
+        topic with `--table-topic`.",
+};
 
 pub(crate) fn advice(risk: Risk) -> Advice {
     match risk {
@@ -89,6 +94,7 @@ pub(crate) fn advice(risk: Risk) -> Advice {
         Risk::ReadUncommitted => READ_UNCOMMITTED,
         Risk::StartLatest => START_LATEST,
         Risk::LeaderAck => LEADER_ACK,
+        Risk::Coalescing => COALESCING,
     }
 }
 

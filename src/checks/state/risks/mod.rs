@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::StateSpec;
 use super::bad_message::{BadMessage, Standstill};
+use super::batching::Dependence;
 use super::kinds::kinds;
 use crate::checks::format_ids;
 use crate::evidence::History;
@@ -60,6 +61,8 @@ enum Risk {
     StartLatest => "start-latest",
     /// A Kafka producer waits only for the leader of a partition.
     LeaderAck => "leader-ack",
+    /// In a burst, an output lacks messages that a later one of their key follows.
+    Coalescing => "coalescing",
 }
 }
 
@@ -115,6 +118,9 @@ pub(crate) enum Evidence {
         place: String,
         earlier: String,
         later: String,
+    },
+    Coalesced {
+        table: String,
     },
     AlwaysCopied {
         topic: String,
@@ -190,6 +196,7 @@ impl RiskRun<'_> {
             Risk::Reordering if self.faults.is_empty() => Assessment::NoEvidence,
             Risk::Reordering => reordering::assess(self),
             Risk::OutputCopies => copies::assess(self),
+            Risk::Coalescing => self.assess_coalescing(),
             // If a denied setting failed every scenario, it would hide the results of the faults.
             _ if !self.faults.is_empty() || self.bad_message.is_some() => Assessment::NoEvidence,
             Risk::ReadUncommitted | Risk::StartLatest | Risk::LeaderAck => {
@@ -197,6 +204,23 @@ impl RiskRun<'_> {
                 let histories = self.histories.into_iter().take(2);
                 Assessment::strongest(histories.map(|history| settings::assess(risk, history)))
             }
+        }
+    }
+
+    /// It counts in every scenario, because none of them compares the earlier messages.
+    fn assess_coalescing(&self) -> Assessment {
+        // The plans of older releases have neither, and keep their reports.
+        let is_reported = self.spec.witness || self.spec.deny.contains(&Risk::Coalescing);
+        if !is_reported || self.spec.burst.is_none() {
+            return Assessment::NoEvidence;
+        }
+        let mut dependences = self.spec.learned.batching.dependences.iter();
+        let coalesced = dependences.find(|(_, dependence)| {
+            matches!(dependence, Dependence::LatestPerKey | Dependence::Snapshots(_))
+        });
+        match coalesced {
+            Some((table, _)) => Assessment::Observed(Evidence::Coalesced { table: table.clone() }),
+            None => Assessment::Absent,
         }
     }
 
@@ -253,6 +277,7 @@ impl Evidence {
             Self::KeptWaiting { .. }
             | Self::Exited { .. }
             | Self::Configured { .. }
+            | Self::Coalesced { .. }
             | Self::AlwaysCopied { .. } => BTreeSet::new(),
             Self::Overtaken { earlier, later, .. } => [earlier.clone(), later.clone()].into(),
             Self::Copied { events, .. } | Self::Interleaved { events, .. } => events.clone(),
@@ -305,6 +330,9 @@ impl fmt::Display for Evidence {
             ),
             Self::Overtaken { place, earlier, later } => {
                 write!(f, "{later} reached {place} before {earlier}, an earlier event of its key")
+            }
+            Self::Coalesced { table } => {
+                write!(f, "in a burst, {table} lacks earlier messages of a key, without any fault")
             }
             Self::AlwaysCopied { topic } => {
                 write!(f, "{topic} has identical copies for every event, without any fault")

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::checks::FindingResult::{self, Holds, Indeterminate, Violated};
+use crate::checks::state::batching::Burst;
 use crate::checks::state::tests::table;
 use crate::checks::state::warnings::{self, Warning, WarningKind};
 use crate::names::event_id::event_id;
@@ -439,6 +440,26 @@ fn a_safe_consumer_does_not_excuse_the_initial_position_of_its_redriver() {
 }
 
 #[test]
+fn a_burst_that_drops_earlier_messages_is_a_risk_except_in_an_older_plan() {
+    let topic = |rows: &str| {
+        let topic = Table { kind: TableKind::Output, primary_key: Vec::new(), ..table("t", rows) };
+        history(3, &[(90, json!({"table": topic}))])
+    };
+    let serial = topic("key=k-1 value=a,key=k-0 value=b,key=k-1 value=c");
+    let coalesced = topic("key=k-0 value=b,key=k-1 value=c");
+    let assess = |burst: &History, witness: bool, deny: Option<Risk>| {
+        let deny = deny.into_iter().collect();
+        let spec = StateSpec { burst: Some("burst".into()), witness, deny, ..StateSpec::default() };
+        let spec = spec.learn_from(&Burst::of(burst, [&serial; 2], true));
+        without_fault(Risk::Coalescing, &spec, &serial, &serial)
+    };
+    assert!(matches!(assess(&coalesced, true, None), Assessment::Observed(_)));
+    assert!(matches!(assess(&coalesced, false, Some(Risk::Coalescing)), Assessment::Observed(_)));
+    assert_eq!(assess(&serial, true, None), Assessment::Absent);
+    assert_eq!(assess(&coalesced, false, None), Assessment::NoEvidence);
+}
+
+#[test]
 fn copies_for_every_event_are_a_risk_and_one_of_them_is_enough() {
     let judge = |run: &str, usual: &str| {
         let [run, usual] = [run, usual].map(|rows| history(3, &[output(rows)]));
@@ -457,5 +478,8 @@ fn copies_for_every_event_are_a_risk_and_one_of_them_is_enough() {
 fn the_risks_after_0_4_are_denied_only_by_name() {
     let by_name = Risk::ALL.into_iter().filter(|risk| !risk.is_denied_by_all());
     let names = Vec::from_iter(by_name.map(Risk::name));
-    assert_eq!(names, ["interleaving", "read-uncommitted", "start-latest", "leader-ack"]);
+    assert_eq!(
+        names,
+        ["interleaving", "read-uncommitted", "start-latest", "leader-ack", "coalescing"]
+    );
 }
