@@ -49,7 +49,10 @@ impl ServiceRun<'_> {
         }
         if !unjudged_tables.is_empty() {
             let tables = format_ids(unjudged_tables);
-            warnings.push(format!("Faults changed tables that are not judged: {tables}"));
+            warnings.push(format!(
+                "Faults changed tables that are not judged: {tables} (to judge one, list it with \
+                 your other effects in `--effects`)"
+            ));
         }
         warnings
     }

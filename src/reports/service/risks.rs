@@ -83,8 +83,8 @@ pub(crate) fn advice(risk: Risk) -> Advice {
         },
         Risk::Interleaving => Advice {
             headline: "an event can see another one half done",
-            fix: "A saga or SKIP LOCKED does this by design. Otherwise read, decide and write in \
-                one transaction, and lock the shared rows.",
+            fix: "A saga or SKIP LOCKED does this by design. Otherwise an update can be lost: \
+                read, decide and write in one transaction, and lock the shared rows.",
         },
         Risk::IdleExit => Advice {
             headline: "the service exits when no event arrives for a while",
