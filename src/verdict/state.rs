@@ -149,7 +149,8 @@ pub(crate) fn learned_spec(unit: &Unit, source: HistorySource<'_>) -> Option<Sta
     let [burst, first, second] = [burst_id, first, second].map(|id| source.load_whole(id)?.ok());
     let (burst, first, second) = (burst?, first?, second?);
     let is_ordered = keeps_key_order(unit, &first);
-    Some(spec.learn_from(&Burst::of(&burst, [&first, &second], is_ordered)))
+    let learned = spec.learn_from(&Burst::of(&burst, [&first, &second], is_ordered));
+    Some(learned.learn_conflicts([&burst, &first, &second]))
 }
 
 /// `None` unless a request of the unit got no 2xx response.

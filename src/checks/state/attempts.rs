@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::changes::RowChange;
 use super::diff::{ColumnMask, constant_columns, rows};
 use super::questions::Question;
+use super::races::conflicts::{count_redeliveries, has_conflict};
 use super::{StateSpec, footprints};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -23,11 +24,25 @@ struct Candidate<'a> {
     has_conflict: bool,
 }
 
+pub(super) fn has_fault(history: &History) -> bool {
+    history.events().any(|event| matches!(event, Event::Fault(_)))
+}
+
 impl StateSpec {
+    /// Takes a burst and its references. Any run can have the conflicts that the burst has, so the
+    /// copy assumes their answers. It can then find other bugs, but no cell can pass.
+    pub(crate) fn learn_conflicts(&self, histories: [&History; 3]) -> Self {
+        let questions = self.attempt_questions(histories);
+        let mut spec = self.with_answers(&questions);
+        spec.learned.conflicts = questions;
+        spec
+    }
+
     /// Takes a run and its two references.
     pub(super) fn attempt_questions(&self, histories: [&History; 3]) -> BTreeSet<Question> {
         let mut questions = BTreeSet::new();
-        if !histories[0].events().any(|event| matches!(event, Event::Fault(_))) {
+        let has_conflict = has_conflict(histories);
+        if !has_conflict && !has_fault(histories[0]) {
             return questions;
         }
         let mut tables = self.written_tables(histories);
@@ -35,9 +50,11 @@ impl StateSpec {
         for versions in tables.iter().filter(|versions| versions[1].kind == TableKind::Database) {
             // A table that is the service's only effect is what the test is about.
             let label = versions[1].label();
-            if tables.iter().any(|[_, other, _]| other.writes > 0 && other.label() != label) {
+            let has_other_effect =
+                tables.iter().any(|[_, other, _]| other.writes > 0 && other.label() != label);
+            if has_conflict || has_other_effect {
                 let constants = constant_columns(versions);
-                let candidate = Candidate { versions, histories, constants, has_conflict: false };
+                let candidate = Candidate { versions, histories, constants, has_conflict };
                 questions.extend(candidate.questions(self).unwrap_or_default());
             }
         }
@@ -89,7 +106,9 @@ impl Candidate<'_> {
             let is_unset = self.constants.get(&column)?.is_none();
             let count = actual.parse::<u64>().unwrap_or(0);
             let counts_failures = (is_unset || expected == "0") && count > 0;
-            let is_retried = self.has_conflict || self.is_retried_job(&owners);
+            let is_delivered_once = |event: &String| count_redeliveries(self.histories, event) == 0;
+            let is_retried = self.has_conflict && owners.iter().all(is_delivered_once)
+                || self.is_retried_job(&owners);
             let counts_claims = expected == "1" && count > 1 && is_retried;
             if counts_failures || counts_claims {
                 counted_rows.insert(key);
@@ -142,7 +161,7 @@ impl Candidate<'_> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use serde_json::json;
 
     use super::super::tests::{history_from, table};
@@ -152,7 +171,7 @@ mod tests {
 
     const LOG: &str = "o=e-1 n=1 status=200 sum=5,o=e-2 n=1 status=200 sum=9";
 
-    fn fault() -> Event {
+    pub(in crate::checks::state) fn fault() -> Event {
         let stage = json!({"healed": {"proof": "", "verified": true}});
         serde_json::from_value(json!({"fault": {"fault": "f", "stage": stage}})).expect("an event")
     }
@@ -189,6 +208,32 @@ mod tests {
         let run = format!("{LOG},o=e-2 n=1 status=503 sum=9");
         assert_eq!(judge([LOG, &run], "o=e-1", &[]), (Violated, 0));
         assert_eq!(judge([LOG, &run], "o=e-1,o=e-1", &[fault()]), (Violated, 0));
+    }
+
+    #[test]
+    fn a_burst_asks_about_a_record_of_conflicts_only_after_a_retry_that_ends_right() {
+        let run = |conflicts: &str, fund: &str, updates: u32, has_ids: bool| {
+            let update = json!({"worker": "w", "dependency": "database", "operation": "write"});
+            let sent = json!({"interacted": {
+                "interaction": update, "requests": updates, "has_ids": has_ids,
+                "requests_by_event": {"e-1": updates}, "first_times_us": [], "last_us": 0
+            }});
+            let sent: Event = serde_json::from_value(sent).expect("an event");
+            history_from(&[table("conflicts", conflicts), table("fund", fund)], None, &[sent])
+        };
+        for (fund, updates, has_ids, expected) in [
+            ("k=a n=9", 2, true, (Holds, 1)),
+            ("k=a n=9", 2, false, (Holds, 1)),
+            ("k=a n=5", 2, true, (Violated, 1)),
+            ("k=a n=9", 1, true, (Violated, 0)),
+        ] {
+            let serial = run("", "k=a n=9", 1, has_ids);
+            let burst = run("o=e-1", fund, updates, has_ids);
+            let spec = StateSpec::default().learn_conflicts([&burst, &serial, &serial]);
+            let (examination, attribution) =
+                spec.compare(&burst, [&serial; 2], true, SettingNames::FLAGS);
+            assert_eq!((examination.finding.result, attribution.assumed_questions.len()), expected);
+        }
     }
 
     #[test]

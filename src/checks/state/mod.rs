@@ -198,6 +198,8 @@ pub(crate) struct GeneratedValues {
 pub(crate) struct LearnedFacts {
     /// From the burst.
     pub(crate) batching: Batching,
+    /// From the burst. `ignore` and `allow_extra` have their answers.
+    pub(crate) conflicts: BTreeSet<Question>,
     /// From the witness runs.
     pub(crate) testimony: Testimony,
 }

@@ -97,6 +97,7 @@ impl StateSpec {
     /// Whether any rule for questions applies to a run, which its references follow.
     pub(crate) fn may_ask(&self, histories: [&History; 3]) -> bool {
         self.learned.batching.depends_on_batches()
+            || !self.learned.conflicts.is_empty()
             || !self.attempt_questions(histories).is_empty()
             || !self.doubts(histories).is_empty()
     }
@@ -112,7 +113,8 @@ impl StateSpec {
         let histories = [history, references[0], references[1]];
         let compare = |spec: &Self| spec.compare_tables(history, references, is_ordered, names);
         let (examination, mut attribution) = compare(self);
-        attribution.assumed_questions = self.learned.batching.questions();
+        attribution.assumed_questions =
+            &self.learned.batching.questions() | &self.learned.conflicts;
         if examination.finding.result == FindingResult::Holds {
             attribution.assumed_questions.extend(self.doubts(histories));
             return (examination, attribution);

@@ -1,17 +1,71 @@
-//! Finds the rows and columns of an overlap that may only record a conflict, which no serial run
-//! has. In a race, the events do not notice each other, and so send only their usual statements.
+//! Recognises a service's reaction to a conflict, which no serial run has, and which it may record.
+//! In a race, the events do not notice each other, and so send only their usual statements.
 
 use std::collections::BTreeSet;
 
 use super::noise::Comparer;
 use super::sharing::polls;
-use super::{checkpoints, state_after};
+use super::{checkpoints, commits, state_after};
+use crate::checks::state::attempts::has_fault;
 use crate::checks::state::diff::rows;
+use crate::checks::state::failed_requests::sent_requests;
 use crate::checks::state::footprints;
 use crate::checks::state::questions::Question;
 use crate::evidence::History;
+use crate::evidence::event::Event;
 use crate::evidence::event::checkpoint::Checkpoint;
+use crate::evidence::event::interaction::ObservedInteraction;
 use crate::evidence::event::table::Table;
+use crate::names::interaction::{Dependency, Operation};
+
+/// Whether the service repeated a statement, and neither a fault nor a redelivery explains that.
+/// Takes a run without holds, and its two references.
+pub(in crate::checks::state) fn has_conflict(histories: [&History; 3]) -> bool {
+    let [run, first, second] = histories;
+    let is_disturbed = has_fault(run);
+    // A fault can make one instance repeat a whole batch. The burst shows conflicts of its threads.
+    if is_disturbed && !commits::have_several_writers(run) {
+        return false;
+    }
+    let affected = run.affected_events();
+    statements(run).any(|sent| {
+        let serial = [first, second]
+            .map(|history| statements(history).find(|one| one.interaction == sent.interaction));
+        let [Some(usual), Some(repeated)] = serial else { return false };
+        if !usual.has_ids {
+            // The number of polls differs between any two runs.
+            let is_further = usual.requests == repeated.requests && sent.requests > usual.requests;
+            return is_further
+                && !is_disturbed
+                && run.planned_events().all(|one| count_redeliveries(histories, &one.event) == 0);
+        }
+        let counts = usual.requests_by_event.values().chain(repeated.requests_by_event.values());
+        let Some(&most) = counts.max() else { return false };
+        sent.requests_by_event.iter().any(|(event, &count)| {
+            count > most
+                && !affected.contains_key(event)
+                && count as usize > most as usize * (1 + count_redeliveries(histories, event))
+        })
+    })
+}
+
+fn statements(history: &History) -> impl Iterator<Item = &ObservedInteraction> {
+    history.events().filter_map(|event| {
+        let Event::Interacted(observed) = event else { return None };
+        let is_statement = observed.interaction.dependency == Dependency::Database
+            && matches!(observed.interaction.operation, Operation::Read | Operation::Write);
+        is_statement.then_some(observed)
+    })
+}
+
+/// How many more messages or requests had this event in a run than in its first reference.
+pub(in crate::checks::state) fn count_redeliveries(histories: [&History; 3], event: &str) -> usize {
+    let count = |history: &History| {
+        let requests = sent_requests(history).filter(|request| request.event == event);
+        history.delivery_times(event).len() + requests.count()
+    };
+    count(histories[0]).saturating_sub(count(histories[1]).max(1))
+}
 
 /// `None` if anything else differs from the witness after this step.
 pub(super) fn questions(

@@ -7,7 +7,7 @@
 //! witness runs that they still need, and the driver adds those to the plan.
 
 mod commits;
-mod conflicts;
+pub(super) mod conflicts;
 pub(crate) mod free_run;
 pub(crate) mod holds;
 mod noise;
