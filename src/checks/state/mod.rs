@@ -48,6 +48,7 @@ mod tests;
 mod timed_columns;
 mod times;
 pub(crate) mod totals;
+mod unfinished_work;
 mod vanished;
 mod versions;
 pub(crate) mod warnings;
@@ -217,7 +218,7 @@ pub(crate) struct EventAttribution {
     may_be_changed: bool,
     /// The comparison has assumed their answers, so the cell must not pass.
     pub(crate) assumed_questions: BTreeSet<Question>,
-    /// The comparison is undecided, and would pass with their answers.
+    /// The comparison is undecided, and has no difference apart from these.
     pub(crate) attempt_questions: BTreeSet<Question>,
 }
 

@@ -17,6 +17,8 @@ pub(crate) enum Question {
     AttemptLog(String),
     FewerCopies(String),
     SwappedColumn(String),
+    DeadLetterTable(String),
+    LateWrites { table: String, settle_s: u64 },
 }
 
 impl Question {
@@ -26,7 +28,7 @@ impl Question {
             Self::BatchVersion(column)
             | Self::AttemptColumn(column)
             | Self::SwappedColumn(column) => Some(column),
-            Self::AttemptLog(_) | Self::FewerCopies(_) => None,
+            _ => None,
         }
     }
 
@@ -34,8 +36,18 @@ impl Question {
     pub(crate) fn growing_table(&self) -> Option<&String> {
         match self {
             Self::AttemptLog(table) | Self::FewerCopies(table) => Some(table),
-            Self::BatchVersion(_) | Self::AttemptColumn(_) | Self::SwappedColumn(_) => None,
+            _ => None,
         }
+    }
+
+    /// The entry of `dead_letter_tables` that answers it.
+    pub(crate) fn dead_letter_table(&self) -> Option<&String> {
+        if let Self::DeadLetterTable(table) = self { Some(table) } else { None }
+    }
+
+    /// The `settle_s` that answers it.
+    pub(crate) fn settle_s(&self) -> Option<u64> {
+        if let Self::LateWrites { settle_s, .. } = self { Some(*settle_s) } else { None }
     }
 }
 
@@ -62,6 +74,16 @@ impl fmt::Display for Question {
                 "{column} has the value of one request under the generated id of another, which is \
                  right only if it depends on their order"
             ),
+            Self::DeadLetterTable(table) => write!(
+                f,
+                "{table} has a row for each event that lacks its effects, which is right only for \
+                 a DLQ table"
+            ),
+            Self::LateWrites { table, .. } => write!(
+                f,
+                "{table} lacks writes in a run that may have ended too soon, which is right only \
+                 if they are delayed"
+            ),
             Self::AttemptLog(table) => write!(
                 f,
                 "{table} gets further rows after a fault or a conflict, which is right only for a \
@@ -74,8 +96,16 @@ impl fmt::Display for Question {
 /// What was seen, and how to accept it.
 pub(crate) fn describe(questions: &BTreeSet<Question>, names: SettingNames) -> String {
     let sentences = questions.iter().map(|question| {
-        let is_table = question.growing_table().is_some();
-        let setting = if is_table { names.allow_extra } else { names.ignore };
+        let setting = match question {
+            Question::BatchVersion(_) | Question::AttemptColumn(_) | Question::SwappedColumn(_) => {
+                names.ignore
+            }
+            Question::AttemptLog(_) | Question::FewerCopies(_) => names.allow_extra,
+            Question::DeadLetterTable(_) => names.dead_letter_tables,
+            Question::LateWrites { settle_s, .. } => {
+                return format!("{question} (if it is right, set {} to {settle_s})", names.settle);
+            }
+        };
         format!("{question} (if it is right, add it to {setting})")
     });
     Vec::from_iter(sentences).join("; ")
@@ -100,9 +130,10 @@ impl StateSpec {
             || !self.learned.conflicts.is_empty()
             || !self.attempt_questions(histories).is_empty()
             || !self.doubts(histories).is_empty()
+            || self.unfinished_work_questions(histories, &BTreeSet::new()).is_some()
     }
 
-    /// Asks about attempts only if the comparison passes with the answers.
+    /// Asks only if the questions cover every difference.
     pub(super) fn compare_or_ask(
         &self,
         history: &History,
@@ -119,23 +150,27 @@ impl StateSpec {
             attribution.assumed_questions.extend(self.doubts(histories));
             return (examination, attribution);
         }
-        let questions = &self.attempt_questions(histories) | &self.learned.testimony.questions;
+        let mut questions = &self.attempt_questions(histories) | &self.learned.testimony.questions;
+        let mut result = examination.finding.result;
+        if !questions.is_empty() {
+            let answered = compare(&self.with_answers(&questions));
+            result = answered.0.finding.result;
+            if result == FindingResult::Indeterminate {
+                return answered;
+            }
+        }
+        if result == FindingResult::Violated {
+            questions = self.unfinished_work_questions(histories, &questions).unwrap_or_default();
+        }
         if questions.is_empty() {
             return (examination, attribution);
         }
-        let answered = compare(&self.with_answers(&questions));
-        match answered.0.finding.result {
-            FindingResult::Violated => (examination, attribution),
-            FindingResult::Indeterminate => answered,
-            FindingResult::Holds => {
-                let undecided = self.tally().finish_undecided(describe(&questions, names));
-                let asked = EventAttribution {
-                    assumed_questions: attribution.assumed_questions,
-                    attempt_questions: questions,
-                    ..EventAttribution::default()
-                };
-                (undecided, asked)
-            }
-        }
+        let undecided = self.tally().finish_undecided(describe(&questions, names));
+        let asked = EventAttribution {
+            assumed_questions: attribution.assumed_questions,
+            attempt_questions: questions,
+            ..EventAttribution::default()
+        };
+        (undecided, asked)
     }
 }

@@ -11,6 +11,9 @@ use crate::names::Cause;
 use crate::names::setting_names::SettingNames;
 use crate::verdict::CellReport;
 
+const SERVICE_KEYS: [&str; 3] = ["allow-extra", "dlq-table", "settle"];
+const SUITE_KEYS: [&str; 3] = ["allow_extra", "dead_letter_tables", "settle_s"];
+
 impl ServiceRun<'_> {
     /// Whether a cell lacks a verdict because of a question.
     pub(super) fn awaits_answer(&self, cell: &CellReport) -> bool {
@@ -27,12 +30,14 @@ impl ServiceRun<'_> {
         let checks = asking.filter_map(|one| one.unit?.state_check());
         let check = checks.min_by_key(|check| check.ignore.len()).cloned().unwrap_or_default();
         let is_generated = SettingNames::of_property(&first.property) == SettingNames::FLAGS;
-        let (place, extra_key) = if is_generated {
-            ("in the service file, or as flags of the same names", "allow-extra")
+        let (place, keys) = if is_generated {
+            ("in the service file, or as flags of the same names", SERVICE_KEYS)
         } else {
-            ("in the `state` check", "allow_extra")
+            ("in the `state` check", SUITE_KEYS)
         };
-        let observations = Vec::from_iter(questions.iter().map(ToString::to_string)).join("\n");
+        let mut observations = Vec::from_iter(questions.iter().map(ToString::to_string));
+        observations.dedup();
+        let observations = observations.join("\n");
         let explanation = Explanation {
             headline: "a difference may be intended",
             reason: format!("{observations}\nnothing else differs in these scenarios"),
@@ -43,7 +48,7 @@ impl ServiceRun<'_> {
             reason: explanation.reason.clone(),
             next_step: explanation.next_step.clone(),
             explanation,
-            settings: setting_lines(&check, &questions, extra_key),
+            settings: setting_lines(&check, &questions, keys),
             scenario: self.scenario(first),
             also_in: self.scenarios_of(others),
             rerun: None,
@@ -55,20 +60,27 @@ impl ServiceRun<'_> {
 fn setting_lines(
     check: &StateSpec,
     questions: &BTreeSet<&Question>,
-    extra_key: &str,
+    [extra_key, dlq_key, settle_key]: [&str; 3],
 ) -> Vec<String> {
     let columns = BTreeSet::from_iter(questions.iter().filter_map(|one| one.ignored_column()));
     let tables = BTreeSet::from_iter(questions.iter().filter_map(|one| one.growing_table()));
+    let dlqs = BTreeSet::from_iter(questions.iter().filter_map(|one| one.dead_letter_table()));
+    // A parked event that has its effects makes a DLQ table look like a log of attempts.
+    let logs = &tables - &dlqs;
     let mut lines = Vec::new();
-    for (key, present, added) in
-        [("ignore", &check.ignore, columns), (extra_key, &check.allow_extra, tables)]
-    {
+    for (key, present, added) in [
+        ("ignore", &check.ignore, columns),
+        (extra_key, &check.allow_extra, logs),
+        (dlq_key, &check.dead_letter_tables, dlqs),
+    ] {
         if !added.is_empty() {
             let kept = present.iter().filter(|name| !check.accepted.contains(name));
             let entries = Vec::from_iter(kept.chain(added).map(|name| yaml_string(name)));
             lines.push(format!("{key}: [{}]", entries.join(", ")));
         }
     }
+    let settle_s = questions.iter().filter_map(|one| one.settle_s()).max();
+    lines.extend(settle_s.map(|seconds| format!("{settle_key}: {seconds}")));
     lines
 }
 
@@ -87,8 +99,14 @@ mod tests {
         let version = Question::BatchVersion(String::from("topic {topic}-out.value.version"));
         let log = Question::AttemptLog(String::from("attempts"));
         assert_eq!(
-            setting_lines(&check, &BTreeSet::from([&version, &log]), "allow-extra"),
+            setting_lines(&check, &BTreeSet::from([&version, &log]), SERVICE_KEYS),
             ["ignore: [t.host, 'topic {topic}-out.value.version']", "allow-extra: [attempts]"]
+        );
+        let dlq = Question::DeadLetterTable(String::from("attempts"));
+        let late = Question::LateWrites { table: String::from("totals"), settle_s: 15 };
+        assert_eq!(
+            setting_lines(&check, &BTreeSet::from([&log, &dlq, &late]), SERVICE_KEYS),
+            ["dlq-table: [attempts]", "settle: 15"]
         );
     }
 }
