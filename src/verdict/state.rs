@@ -113,6 +113,7 @@ fn compare_state(
     if let Some(verdict) = races::overlap_verdict(unit, history, source) {
         let examination = unit.state_check()?.examine_overlap(&verdict);
         let mut attribution = EventAttribution::default();
+        attribution.assumed_questions.extend(learned_spec(unit, source)?.learned.conflicts);
         if let Err(Undecided::Asks(questions)) = verdict {
             attribution.attempt_questions = questions;
         }
