@@ -58,6 +58,7 @@ impl StateSpec {
             return None;
         }
         let bad_events = self.bad_events(histories[0]);
+        let affected = histories[0].affected_events();
         let mut candidates = self.written_tables(histories);
         candidates.retain(|[table, first, second]| {
             let mut parked =
@@ -65,9 +66,14 @@ impl StateSpec {
             parked.retain(|event| !bad_events.contains(*event));
             // An outbox or a job queue also keeps the row of an event that is stuck.
             let is_queue = first.writes > rows(first).len() as u64;
+            // A second debit can get a later event refused, in a table that also has usual rows.
+            let has_only_others =
+                !affected.is_empty() && parked.iter().all(|event| !affected.contains_key(*event));
+            let may_be_refusal = first.writes > 0 && has_only_others;
             let mut others = wrong.iter().filter(|(other, _)| other[0].label() != table.label());
             table.kind == TableKind::Database
                 && !is_queue
+                && !may_be_refusal
                 && !parked.is_empty()
                 && others.any(lacks_work)
                 && wrong.iter().all(|one| lacks_only(one, &parked))
