@@ -43,7 +43,7 @@ pub(crate) fn judge_with_notes(
     let (planned, mut cells, old_versions) = against::combine(&plan.cells, trials);
     let has_many_events = |id: &str| {
         source.compressed_file(id).is_some()
-            && !plan.units.iter().any(|unit| unit.id == id && unit.is_small_volume())
+            && !plan.unit(id).is_some_and(|unit| unit.is_small_volume())
     };
     for cell in &mut cells {
         if cell.histories.iter().any(|history| has_many_events(&history.unit)) {

@@ -208,7 +208,7 @@ impl LiveVerdicts {
 
 fn finding_of(cell: &CellReport) -> Option<String> {
     match cell.outcome {
-        Outcome::Fail if cell.property == "try" => live_finding(cell),
+        Outcome::Fail if cell.property == TRY_PROPERTY => live_finding(cell),
         Outcome::Fail => Some(cell.reason.clone()),
         _ => None,
     }

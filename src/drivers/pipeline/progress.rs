@@ -11,6 +11,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use super::live_verdicts::LiveVerdicts;
 use super::options::ProgressOutput;
 use super::service_progress::ServiceProgress;
+use crate::names::identity::TRY_PROPERTY;
 use crate::plan::Plan;
 use crate::reports::progress::{Progress, ProgressEvent, UnitEnding};
 use crate::reports::time_left::TimeLeft;
@@ -41,7 +42,7 @@ pub(super) fn start(
     let has_bar = !is_verbose() && io::stderr().is_terminal();
     let began = Instant::now();
     let mut time_left = TimeLeft::default();
-    let is_try = plan.cells.first().is_some_and(|cell| cell.property == "try");
+    let is_try = plan.cells.first().is_some_and(|cell| cell.property == TRY_PROPERTY);
     let mut service_progress = (is_try && !is_verbose()).then(ServiceProgress::default);
     let task = tokio::spawn(async move {
         let mut next_estimate = began + ESTIMATE_INTERVAL;

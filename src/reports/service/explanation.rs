@@ -4,6 +4,7 @@
 use crate::checks::drained::is_past_end;
 use crate::checks::{Finding, FindingResult, format_count, format_ids};
 use crate::names::Cause;
+use crate::names::identity::TRY_PROPERTY;
 use crate::reports::wording;
 use crate::verdict::CellReport;
 use crate::verdict::grounds::Ground;
@@ -28,7 +29,7 @@ pub(crate) struct Explanation {
 }
 
 fn notes_of<'a>(cell: &CellReport, notes: &'a NotesByCell) -> Option<&'a CellNotes> {
-    notes.get(&cell.id).filter(|_| cell.property == "try")
+    notes.get(&cell.id).filter(|_| cell.property == TRY_PROPERTY)
 }
 
 /// For an inconclusive cell.

@@ -2,6 +2,7 @@
 
 use crate::checks::FindingResult;
 use crate::names::Cause;
+use crate::names::identity::TRY_PROPERTY;
 use crate::names::setting_names::SettingNames;
 use crate::verdict::CellReport;
 use crate::verdict::setup_failure::SetupFailure;
@@ -21,14 +22,14 @@ pub(in crate::reports) fn next_step_for_cell(cell: &CellReport) -> Option<&'stat
             "the consumer did not finish in time; read its log under logs/ in the output \
              directory, and raise --timeout if it is only slow"
         }
-        Cause::NothingExamined | Cause::BaselineFailed if cell.property == "try" => {
+        Cause::NothingExamined | Cause::BaselineFailed if cell.property == TRY_PROPERTY => {
             "fix the problem given in the reason; the service's output is under logs/ in the \
              output directory"
         }
         Cause::NothingExamined if lacks_feature(cell) => {
             "the run did not use the feature; check the client options, or lower --jobs"
         }
-        Cause::FaultNotLanded if cell.property == "try" => {
+        Cause::FaultNotLanded if cell.property == TRY_PROPERTY => {
             "the fault injection was not confirmed; read its receipt, then repeat the scenario \
              with --only"
         }
