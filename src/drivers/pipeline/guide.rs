@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use super::options::OnFailure;
 use crate::plan::{Cell, Plan, Unit, UnitKind};
+use crate::reports::service::facts::FullNames;
 use crate::run::execute::expected_wait_ms;
 
 /// A unit that takes this long would run alone at the end, if it started late.
@@ -20,6 +21,8 @@ pub(crate) trait Guide: Sync {
 
     /// Whether the service has failed before any scenario, which is a result too.
     fn has_failed(&self) -> bool;
+
+    fn full_names(&self) -> FullNames;
 
     fn scenarios(&self, group: ScenarioGroup) -> BTreeSet<String>;
 }

@@ -15,6 +15,7 @@ use crate::plan::trial::{FAULT_FREE, Trial};
 use crate::plan::{Cell, Plan, UnitKind};
 use crate::reports::cell_progress::CellVerdict;
 use crate::reports::service::explanation::live_finding;
+use crate::reports::service::facts::FullNames;
 use crate::run::execute::expected_wait_ms;
 use crate::verdict::{self, CellReport, RunEvidence, RunRecord};
 
@@ -28,6 +29,7 @@ pub(super) struct LiveVerdicts {
 #[derive(Default)]
 struct State {
     plan: Option<Plan>,
+    full_names: FullNames,
     histories: HistoryFiles,
     /// The duration of each unit that has ended, in milliseconds.
     ended_units: BTreeMap<String, u64>,
@@ -69,6 +71,10 @@ impl LiveVerdicts {
         state.plan = Some(plan);
     }
 
+    pub(super) fn set_full_names(&self, names: FullNames) {
+        self.state.lock().full_names = names;
+    }
+
     /// A rough duration of each unit of the plan, by id.
     pub(super) fn planned_ms(&self) -> BTreeMap<String, u64> {
         let state = self.state.lock();
@@ -92,7 +98,7 @@ impl LiveVerdicts {
         let state = self.state.lock();
         let mut cells = state.plan.iter().flat_map(|plan| &plan.cells);
         if let Some(cell) = cells.find(|cell| cell.subject == id) {
-            return display_name(cell).to_owned();
+            return display_name(cell, &state.full_names);
         }
         let mut units = state.plan.iter().flat_map(|plan| &plan.units);
         let name = match units.find(|unit| unit.id == id).map(|unit| &unit.kind) {
@@ -146,7 +152,7 @@ impl LiveVerdicts {
             verdicts.push(CellVerdict {
                 ordinal: state.reported_cells.len(),
                 total: cells.len(),
-                name: display_name(cell).to_owned(),
+                name: display_name(cell, &state.full_names),
                 title: cell.title.clone(),
                 outcome,
                 finding,
@@ -221,10 +227,14 @@ fn is_shown(cell: &Cell) -> bool {
 }
 
 /// The cells of `try` all have the same versions, and `--only` takes their scenario's name.
-fn display_name(cell: &Cell) -> &str {
-    let is_further_trial = cell.trial() != Trial::New;
-    let full_name = if is_further_trial { &cell.scenario } else { &cell.id };
-    ScenarioId::parse(&cell.scenario).name_in(TRY_PROPERTY).unwrap_or(full_name)
+fn display_name(cell: &Cell, full_names: &FullNames) -> String {
+    let id = ScenarioId::parse(&cell.scenario);
+    let name = full_names.of(id.name);
+    match cell.trial() {
+        Trial::New if id.property == Some(TRY_PROPERTY) => name.to_owned(),
+        Trial::New => cell.id.clone(),
+        further_trial => further_trial.scenario_id(name),
+    }
 }
 
 #[cfg(test)]

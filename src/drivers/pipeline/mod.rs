@@ -249,6 +249,7 @@ impl<'a> Pipeline<'a> {
             // An unreadable plan is reported when the run is judged.
             if let Ok(plan) = saved::read_plan(out) {
                 if let Some(guide) = guide {
+                    verdicts.set_full_names(guide.full_names());
                     let likely = guide.scenarios(ScenarioGroup::LikelyFailures);
                     guide::start_early(&likely, on_failure, &plan, &mut units);
                     let last_failed = guide.scenarios(ScenarioGroup::LastFailed);

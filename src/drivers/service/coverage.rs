@@ -6,7 +6,7 @@ use std::path::Path;
 use super::exploration::Exploration;
 use super::matrix::{Combination, Matrix, Obstacle, Setting, Status, is_effect};
 use super::scenarios::Scenarios;
-use super::selection::{Choice, Entry};
+use super::selection::{Choice, Entry, full_names};
 use super::steps::MAX_REPETITIONS;
 use crate::checks::format_count;
 use crate::drivers::generated::scenario::CONSUMER;
@@ -95,7 +95,13 @@ impl Coverage<'_> {
             let of_flow = matrix.combinations().into_iter();
             combinations.extend(of_flow.map(|combination| self.describe(&matrix, combination)));
         }
-        Explored { scenarios, combinations, gaps: self.gaps(), stores: self.compared_stores() }
+        Explored {
+            scenarios,
+            combinations,
+            gaps: self.gaps(),
+            stores: self.compared_stores(),
+            full_names: full_names(self.entries),
+        }
     }
 
     fn matrices(&self) -> Vec<Matrix<'_>> {
@@ -117,14 +123,14 @@ impl Coverage<'_> {
         reasons.retain(|gap| listed.insert(*gap));
 
         let lines = reasons.iter().map(|(subject, reason)| format!("{subject} ({reason})"));
+        let names = full_names(self.entries);
+        let unreached = self.scenarios.behaviour.unreached.iter();
         self.pipeline_gaps()
             .into_iter()
             .chain(lines)
             .chain(self.long_timeouts())
             .chain(self.unending_retries())
-            .chain(
-                self.scenarios.behaviour.unreached.iter().map(|id| format!("{id} ({UNREACHED})")),
-            )
+            .chain(unreached.map(|id| format!("{} ({UNREACHED})", names.of(id))))
             .chain(self.scenarios.omitted_holds(self.entries))
             .chain(self.untargeted_requests())
             .chain(self.unread_stores())

@@ -13,7 +13,7 @@ use super::last_failed::LastFailed;
 use super::long_run::LongRun;
 use super::matrix::names::{self, POISON_PREFIX, RECOVERY_PREFIX, REDRIVE_PREFIX, START_UP_PREFIX};
 use super::scenarios::{MALFORMED, MISSING_DLQ, PLAIN_REDRIVE};
-use super::selection::{Choice, Entry};
+use super::selection::{Choice, Entry, full_names};
 use super::{ServiceTest, follow_ups};
 use crate::checks::FindingResult;
 use crate::checks::state::StateSpec;
@@ -26,6 +26,7 @@ use crate::evidence::History;
 use crate::names::identity::{Suffix, Trial};
 use crate::names::setting_names::SettingNames;
 use crate::plan::{Cell, Plan, Unit};
+use crate::reports::service::facts::FullNames;
 use crate::verdict::RunReport;
 
 /// The stages, in order. One without units takes no time. One that shows new names is repeated.
@@ -73,6 +74,12 @@ impl Guide for Mutex<Exploration> {
 
     fn has_failed(&self) -> bool {
         self.lock().fails_without_faults
+    }
+
+    fn full_names(&self) -> FullNames {
+        let exploration = self.lock();
+        let Some(behaviour) = &exploration.behaviour else { return FullNames::default() };
+        full_names(&exploration.test.entries(behaviour))
     }
 
     fn scenarios(&self, group: ScenarioGroup) -> BTreeSet<String> {

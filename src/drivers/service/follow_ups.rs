@@ -84,10 +84,10 @@ fn observe_fault(
     history: &History,
     has_failed: bool,
 ) {
+    // The titles of its follow-ups quote the id.
+    let named = || Scenario { id: candidate.name.clone(), ..candidate.scenario.clone() };
     // After a failure, a second fault would only show the first bug again.
-    let prelude = |is_wanted: bool| {
-        (is_wanted && !has_failed).then(|| as_it_ran(&candidate.scenario, history))
-    };
+    let prelude = |is_wanted: bool| (is_wanted && !has_failed).then(|| as_it_ran(named(), history));
     behaviour.observe_recovery(history, prelude(candidate.is_prelude).as_ref());
     if !has_failed {
         behaviour.interruptible.observe(candidate, history, &behaviour.normal);
@@ -100,8 +100,7 @@ fn observe_fault(
 
 /// A service usually gives up after a number of attempts, and the same time need not hold as many
 /// again.
-fn as_it_ran(scenario: &Scenario, history: &History) -> Prelude {
-    let mut scenario = scenario.clone();
+fn as_it_ran(mut scenario: Scenario, history: &History) -> Prelude {
     if let Some(FaultSpec::Interaction(fault)) = scenario.faults.first_mut()
         && fault.action.keeps_failing()
     {
@@ -141,7 +140,7 @@ mod tests {
             let mut scenario = service(false).base_scenario("prelude");
             scenario.faults =
                 vec![FaultSpec::Interaction(InteractionFault::new("first", write, action))];
-            let Prelude(repeated) = as_it_ran(&scenario, &history);
+            let Prelude(repeated) = as_it_ran(scenario, &history);
             let fault = repeated.faults[0].as_interaction().expect("a fault");
             assert_eq!(fault.min_attempts, expected);
         }

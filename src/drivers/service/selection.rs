@@ -12,6 +12,7 @@ use super::successors::{is_misspelled, nearest, successors, without_number};
 use crate::evidence::hashing::sha256_of;
 use crate::names::identity::Trial;
 use crate::plan::shard::Shard;
+use crate::reports::service::facts::FullNames;
 
 const MAX_ID_LENGTH: usize = 60;
 const HASH_LENGTH: usize = 6;
@@ -85,6 +86,12 @@ impl Entry {
     pub(super) fn planned_id(&self) -> String {
         Trial::New.scenario_id(&self.candidate.scenario.id)
     }
+}
+
+pub(super) fn full_names(entries: &[Entry]) -> FullNames {
+    let candidates = entries.iter().map(|entry| &entry.candidate);
+    let shortened = candidates.filter(|one| one.released_id.as_ref() == Some(&one.scenario.id));
+    FullNames(shortened.map(|one| (one.scenario.id.clone(), one.name.clone())).collect())
 }
 
 fn matches(selector: &str, candidate: &Candidate) -> bool {

@@ -102,7 +102,7 @@ fn scenarios(result: &ServiceResult) -> Vec<String> {
     let mut lines = vec![String::from("| outcome | scenario | description |"), table_rule(3)];
     for scenario in scenarios {
         let outcome = scenario.status();
-        lines.push(table_row(&[outcome, escape(&scenario.name), escape(&scenario.title)]));
+        lines.push(table_row(&[outcome, escape(&scenario.full_name), escape(&scenario.title)]));
     }
     lines
 }

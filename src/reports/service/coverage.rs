@@ -138,10 +138,10 @@ impl ServiceRun<'_> {
             ),
         ] {
             let ids = explored.and_then(|explored| explored.scenarios.get(&omission));
-            let mut omitted: Vec<&String> = Vec::new();
+            let mut omitted: Vec<String> = Vec::new();
             for id in ids.into_iter().flatten() {
                 if counted.insert(id) {
-                    omitted.push(id);
+                    omitted.push(self.facts.full_name(id).to_owned());
                 }
             }
             let count =
@@ -152,7 +152,7 @@ impl ServiceRun<'_> {
             let mut gap = format!("{} {reason}", format_count(count as u64, noun));
             // A prefix in a service file can come to cover more than its author meant.
             if omission == Omission::Skipped {
-                gap += &format!(": {}", format_ids(omitted));
+                gap += &format!(": {}", format_ids(&omitted));
             }
             gaps.push(gap);
         }

@@ -47,6 +47,10 @@ impl Default for ServiceFacts {
 }
 
 impl ServiceFacts {
+    pub(super) fn full_name<'a>(&'a self, id: &'a str) -> &'a str {
+        self.exploration.as_ref().map_or(id, |explored| explored.full_names.of(id))
+    }
+
     /// Shards can see different traffic after their faults, so each adds what the others lack.
     pub(crate) fn merge<'a>(parts: impl IntoIterator<Item = &'a Self>) -> Self {
         let mut merged = Self::default();
@@ -66,6 +70,7 @@ impl ServiceFacts {
             add_missing(&mut all.combinations, &explored.combinations);
             add_missing(&mut all.gaps, &explored.gaps);
             all.stores.extend(explored.stores.iter().cloned());
+            all.full_names.0.extend(explored.full_names.0.clone());
         }
         merged
     }
@@ -88,6 +93,22 @@ pub(crate) struct Explored {
     /// The Compose servers besides PostgreSQL whose state was read without a probe.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub stores: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "FullNames::is_empty")]
+    pub full_names: FullNames,
+}
+
+/// The name of each scenario whose id is a released short one, by that id.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct FullNames(pub BTreeMap<String, String>);
+
+impl FullNames {
+    fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn of<'a>(&'a self, id: &'a str) -> &'a str {
+        self.0.get(id).map_or(id, String::as_str)
+    }
 }
 
 /// Why a scenario did not run.

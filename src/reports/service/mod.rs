@@ -103,6 +103,7 @@ impl ServiceRun<'_> {
         let name = if self.cells_of(id).len() == 1 { id } else { &cell.id };
         Scenario {
             name: name.to_owned(),
+            full_name: self.facts.full_name(name).to_owned(),
             cell: cell.id.clone(),
             title: cell.title.clone(),
             outcome: cell.outcome,
@@ -124,7 +125,7 @@ impl ServiceRun<'_> {
         let mut words = vec![String::from("ackproof try")];
         let against = self.facts.against.iter();
         words.extend(against.map(|value| format!("--against {}", shell_quote(value))));
-        words.push(format!("--only {}", shell_quote(id)));
+        words.push(format!("--only {}", shell_quote(self.facts.full_name(id))));
         if comparison::needs_both_versions(id) {
             // The saved suite has only the new version.
             return Rerun { try_command: None, run_command: words.join(" ") };

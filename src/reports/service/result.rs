@@ -52,8 +52,11 @@ pub(crate) struct ServiceResult {
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(crate) struct Scenario {
-    /// Under `try`, the name that `--only` takes.
+    /// Under `try`, the id that `--only` takes.
     pub name: String,
+    /// The same for readers, with a short id written out.
+    #[serde(skip)]
+    pub full_name: String,
     /// The id of its cell.
     pub cell: String,
     pub title: String,
@@ -210,7 +213,7 @@ pub(crate) struct MatrixEntry {
 }
 
 pub(crate) fn scenario_names<'a>(scenarios: impl IntoIterator<Item = &'a Scenario>) -> String {
-    Vec::from_iter(scenarios.into_iter().map(|scenario| scenario.name.as_str())).join(", ")
+    Vec::from_iter(scenarios.into_iter().map(|scenario| scenario.full_name.as_str())).join(", ")
 }
 
 fn serialize_names<S: Serializer>(

@@ -72,7 +72,7 @@ fn try_judges_a_service_with_text_uuid_or_integer_ids() {
         let (exit_code, printed) =
             try_payments_service("fixtures/programs/payments/payments.js", id_format, &[]);
         assert_eq!(exit_code, 0, "{printed}");
-        assert!(printed.contains("commit-fails: ") && !printed.contains("Skipped"), "{printed}");
+        assert!(printed.contains("error-commit-") && !printed.contains("Skipped"), "{printed}");
         assert!(!printed.contains("the SQL has no event id"), "{printed}");
     }
 }
@@ -86,6 +86,6 @@ fn a_kill_is_a_better_example_of_an_early_ack_than_a_bad_message() {
     let (exit_code, printed) = try_payments_service(script, TEXT_ID, &only);
     assert_eq!(exit_code, 1, "{printed}");
     assert!(printed.contains("FAIL: events are lost"), "{printed}");
-    assert!(printed.contains("Scenario: killed-at-work: "), "{printed}");
+    assert!(printed.contains("Scenario: killed-before-write-"), "{printed}");
     assert!(printed.contains("Result: e-0007 lost"), "{printed}");
 }

@@ -245,6 +245,11 @@ fn every_name_is_explained_and_its_short_id_has_the_same_fault() {
 const ONE_COMMIT: [(Operation, &str); 3] = [(Write, "pay"), (Write, "sum"), (Commit, "pay")];
 
 #[test]
+fn a_full_name_selects_the_scenario_and_keeps_its_short_id() {
+    assert_eq!(selected(&ONE_COMMIT, "takeover-commit-pay"), ["ack-timeout"]);
+}
+
+#[test]
 fn every_name_selects_something_after_a_fix() {
     let faulty =
         [(Read, "inbox"), (Write, "inbox"), (Commit, "inbox"), (Write, "sum"), (Commit, "sum")];

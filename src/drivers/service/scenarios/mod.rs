@@ -48,7 +48,7 @@ pub(super) struct Candidate {
     pub scenario: Scenario,
     pub name: String,
     pub released_id: Option<String>,
-    /// Whether it is shown under its released id even if `--only` does not ask for that.
+    /// Whether its id is the released one even if `--only` does not ask for that.
     pub keeps_released_id: bool,
     pub has_bad_message: bool,
     /// False if it is equivalent to another scenario, or a pipeline leaves it to `--thorough`.

@@ -113,7 +113,7 @@ impl Page<'_> {
                     " "
                 }
             } @else if let Some(other) = self.equivalent_of(first) {
-                @let label = format!("equivalent to {}", escape_short(&other.name));
+                @let label = format!("equivalent to {}", escape_short(&other.full_name));
                 a.soft href=[self.address(other)] title=(label) aria-label=(label) { "=" }
             } @else if first.combination.coverage == Coverage::NotTested {
                 small title=(escape_short(&first.combination.detail)) { "not tested" }

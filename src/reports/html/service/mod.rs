@@ -113,7 +113,7 @@ impl Page<'_> {
     }
 
     fn link(&self, scenario: &Scenario) -> Markup {
-        html! { a href=[self.address(scenario)] { (escape_short(&scenario.name)) } }
+        html! { a href=[self.address(scenario)] { (escape_short(&scenario.full_name)) } }
     }
 
     fn links(&self, scenarios: &[Scenario]) -> Markup {

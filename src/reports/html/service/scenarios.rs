@@ -29,7 +29,7 @@ impl Page<'_> {
             let section = html! {
                 details.cell open[is_example(scenario)] {
                     summary {
-                        (self.badge(scenario)) " " h3 { (escape_short(&scenario.name)) } " "
+                        (self.badge(scenario)) " " h3 { (escape_short(&scenario.full_name)) } " "
                         @if scenario.title != scenario.name {
                             span.soft { (escape_short(&scenario.title)) }
                         }
