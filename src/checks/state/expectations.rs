@@ -21,6 +21,11 @@ pub(crate) enum QueryError {
     Empty,
     #[error("the query has {0} statements: give each as a query of its own")]
     SeveralStatements(usize),
+    #[error(
+        "a query must start with SELECT, WITH, TABLE or VALUES; quote a query with commas in a \
+         YAML `[...]` list, which otherwise splits it"
+    )]
+    NoQuery,
 }
 
 /// The only statement of a query, without its comments and its semicolon.
@@ -28,9 +33,18 @@ pub(crate) fn statement_of(query: &str) -> Result<String, QueryError> {
     let mut statements = split_statements(query);
     match statements.len() {
         0 => Err(QueryError::Empty),
-        1 => Ok(statements.remove(0)),
+        1 if starts_like_query(&statements[0]) => Ok(statements.remove(0)),
+        1 => Err(QueryError::NoQuery),
         count => Err(QueryError::SeveralStatements(count)),
     }
+}
+
+/// It runs as a subquery, so no server would accept anything else. `#` starts a comment in MySQL.
+fn starts_like_query(statement: &str) -> bool {
+    let text = statement.trim_start_matches(|c: char| c == '(' || c.is_whitespace());
+    let word = text.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default();
+    let keywords = ["SELECT", "WITH", "TABLE", "VALUES"];
+    text.starts_with('#') || keywords.iter().any(|keyword| keyword.eq_ignore_ascii_case(word))
 }
 
 /// The queries of a unit. One that leaves events out on purpose has none.
@@ -188,6 +202,8 @@ mod tests {
             ("SELECT ';', $$;$$; -- none; ever", Ok("SELECT ';', $$;$$")),
             ("/* a; */ TABLE t -- b", Ok("TABLE t")),
             ("SELECT 'é' -- a\nFROM t;;", Ok("SELECT 'é' \nFROM t")),
+            ("( select*from a) EXCEPT TABLE b", Ok("( select*from a) EXCEPT TABLE b")),
+            ("table_id FROM seats", Err(QueryError::NoQuery)),
             (" ; -- TABLE t", Err(QueryError::Empty)),
             ("TABLE a; TABLE b", Err(QueryError::SeveralStatements(2))),
         ] {

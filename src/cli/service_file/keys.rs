@@ -6,7 +6,7 @@ use std::error::Error as _;
 use clap::{Arg, ArgAction, Command};
 
 use crate::names::BrokerKind;
-use crate::suite::notation::is_same_keyword;
+use crate::suite::notation::{boolean, is_same_keyword};
 
 /// The subcommands that read the file. Each has a section of its name.
 pub(super) const SUBCOMMANDS: [&str; 2] = ["try", "chaos"];
@@ -124,6 +124,10 @@ impl<'a> Key<'a> {
         let needs_pair = self.form() == Form::Pairs && !self.value_name().contains('[');
         if needs_pair && self.entry_name(value).is_empty() {
             return Some(format!("expected {}", self.value_name()));
+        }
+        // Its name reads like that of a switch.
+        if self.name == "allow-extra" && boolean(value).is_some() {
+            return Some(format!("expected table names, such as `[attempts]`, found `{value}`"));
         }
         // A copy of the whole option would bring its dependencies on other options.
         let value_parser = self.argument.get_value_parser().clone();
