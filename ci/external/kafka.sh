@@ -130,6 +130,24 @@ check_properties() {
   grep -q 'lacks Write' output/console.log || fail "no warning about transactional ids"
 }
 
+# try_denied SED_SCRIPT MESSAGE: `try` must be inconclusive, and say why in a few lines.
+try_denied() {
+  local status=0 log=output/try-denied.log
+  sed "$1" cluster.yaml >edited.yaml
+  ACKPROOF=$ackproof "$here/../../fixtures/services/python/try" kafka inbox --cluster edited.yaml \
+    --only traffic-log --settle 1 --dir output/try-denied 2>&1 | tee "$log" || status=$?
+  [[ $status = 3 && $(<"$log") = *"$2"* ]] || fail "expected '$2', got exit code $status"
+  [ "$(wc -c <"$log")" -le 3000 ] || fail "'$2' came with more than 3000 bytes"
+}
+
+# python3 needs the packages of fixtures/consumers/requirements.txt.
+check_missing_acls() {
+  tool org.apache.kafka.tools.AclCommand --remove --force --resource-pattern-type prefixed --transactional-id ap-
+  try_denied 's/SCRAM-SHA-512/PLAIN/; s/tester/guest/' 'needs Read and Delete on groups'
+  try_denied 's/SCRAM-SHA-512/PLAIN/; s/tester/reader/' 'needs Create, Write, Read and Delete'
+  try_denied '' 'Next: grant Write on transactional ids'
+}
+
 check_broker() {
   local mechanism
   grep -q "declared version $version" output/run/conformance.yaml || fail "no declared version"

@@ -20,17 +20,18 @@ use crate::plan::{Plan, ServerKey};
 use crate::wait::millis;
 
 /// Tests access to the plan's cluster, if it has one, so that errors do not wait for any build.
-pub(crate) async fn check_access(plan: &Plan, setup: &BootSetup) -> Result<(), String> {
+/// Returns a warning if only some scenarios lack a permission.
+pub(crate) async fn check_access(plan: &Plan, setup: &BootSetup) -> Result<Option<String>, String> {
     reject_reserved_setting(plan)?;
     let cluster =
         plan.units.iter().find_map(|unit| Some((&unit.server, cluster_file_of(&unit.server)?)));
-    let Some((key, file)) = cluster else { return Ok(()) };
+    let Some((key, file)) = cluster else { return Ok(None) };
     let connected = connect(key, file, setup).await;
     let server = connected.map_err(|error| format!("{error}; nothing was run"))?;
     if let Some(session) = server.first_node().session() {
-        session.check_transaction_permission().await;
+        return Ok(session.transaction_warning().await);
     }
-    Ok(())
+    Ok(None)
 }
 
 pub(super) async fn connect(

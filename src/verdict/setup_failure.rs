@@ -10,16 +10,19 @@ use crate::names::Cause;
 pub(crate) enum SetupFailure {
     ImageBuild,
     ClientFetch,
+    /// The check at the start only warns about this ACL, because few scenarios need it.
+    TransactionDenied,
 }
 
 impl SetupFailure {
     pub(crate) fn of(cell: &CellReport) -> Option<Self> {
-        let candidate = match cell.cause? {
-            Cause::Environment => Self::ImageBuild,
-            Cause::Toolchain => Self::ClientFetch,
+        let candidates: &[Self] = match cell.cause? {
+            Cause::Environment => &[Self::ImageBuild, Self::TransactionDenied],
+            Cause::RunnerError => &[Self::TransactionDenied],
+            Cause::Toolchain => &[Self::ClientFetch],
             _ => return None,
         };
-        cell.reason.contains(candidate.marker()).then_some(candidate)
+        candidates.iter().copied().find(|failure| cell.reason.contains(failure.marker()))
     }
 
     /// A part of the error's text. Saved runs contain it, so it cannot be reworded.
@@ -27,6 +30,7 @@ impl SetupFailure {
         match self {
             Self::ImageBuild => "`docker build ",
             Self::ClientFetch => " cannot be fetched ",
+            Self::TransactionDenied => "Transactional Id authorization failed",
         }
     }
 }

@@ -124,19 +124,19 @@ impl ClusterSession {
         Ok((broker, Attestation { version, grade, artifact: None, plausibility: None }))
     }
 
-    /// Only warns, because most scenarios need no transaction.
-    pub(crate) async fn check_transaction_permission(&self) {
+    /// A denial is no error, because most scenarios need no transaction.
+    pub(crate) async fn transaction_warning(&self) -> Option<String> {
         let file = &self.gateway.cluster.file;
-        if file.broker == BrokerKind::Kafka
-            && matches!(super::kafka::external::denies_transactions(self).await, Ok(true))
-        {
-            tracing::warn!(
+        let is_denied = file.broker == BrokerKind::Kafka
+            && matches!(super::kafka::external::denies_transactions(self).await, Ok(true));
+        is_denied.then(|| {
+            format!(
                 "the user lacks Write on transactional ids that start with `{}`, so scenarios with \
                  transactions, such as traffic-log, will be inconclusive; grant it, or set \
                  `prefix` in the cluster file",
                 file.prefix()
-            );
-        }
+            )
+        })
     }
 
     /// Removes everything that has the run's prefix, including what interrupted units left.

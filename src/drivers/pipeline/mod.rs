@@ -169,7 +169,10 @@ impl<'a> Pipeline<'a> {
                 .map_err(RunError::Prerequisite)?;
         }
         let boot = boot_setup(options, settings, &run_lock, engine.clone(), cancel.clone());
-        crate::run::external::check_access(plan, &boot).await.map_err(RunError::Prerequisite)?;
+        let access = crate::run::external::check_access(plan, &boot).await;
+        if let Some(warning) = access.map_err(RunError::Prerequisite)? {
+            stderr::warn_once(&warning);
+        }
 
         previous_run::set_aside(out).map_err(RunError::SetPreviousAside)?;
         record.plan_sha256 = output_dir::write_plan(out, plan).map_err(RunError::SavePlan)?;

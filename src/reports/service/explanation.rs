@@ -70,6 +70,9 @@ pub(super) fn explain(cell: &CellReport, notes: &NotesByCell) -> Explanation {
 pub(super) fn brief_reason(cell: &CellReport, notes: &NotesByCell) -> Option<String> {
     let notes = notes_of(cell, notes)?;
     let reason = match &notes.ground.as_ref()?.ground {
+        _ if SetupFailure::of(cell) == Some(SetupFailure::TransactionDenied) => {
+            String::from("the scenario publishes in transactions, which the cluster's ACLs deny")
+        }
         Ground::UnusableService(text) | Ground::Stall(text) | Ground::Other(_, text) => {
             text.clone()
         }

@@ -47,6 +47,9 @@ fn next_step_for_setup(failure: SetupFailure) -> &'static str {
             "an image could not be built; run the `docker build` command in the reason, and fix \
              the error that it prints"
         }
+        SetupFailure::TransactionDenied => {
+            "grant Write on transactional ids with the cluster file's `prefix` (`ap-` by default)"
+        }
         SetupFailure::ClientFetch => {
             "pin a published version of the client, and check that your package mirror serves it"
         }

@@ -60,3 +60,19 @@ fn a_short_id_is_written_out_except_in_json() {
     let json = serde_json::to_string(&run.result(&[]).scenarios).expect("JSON");
     assert!(json.contains(r#""name":"sigterm""#) && !json.contains("posts"), "{json}");
 }
+
+#[test]
+fn a_denied_transaction_names_the_acl_instead_of_the_log() {
+    for (error, is_denied) in [("Transactional Id authorization failed", true), ("Busy", false)] {
+        let mut run = Run::new();
+        let cell = run.cell("replay");
+        (cell.outcome, cell.cause) = (Outcome::Inconclusive, Some(Cause::Environment));
+        cell.reason = format!("its stderr ends with: Broker: {error}");
+        let ground = Ground::Other(Cause::Environment, cell.reason.clone());
+        let notes = run.notes.entry(String::from("replay")).or_default();
+        notes.ground = Some(LocatedGround { ground, is_fault_free: false });
+        let text = run.prose();
+        assert_eq!(text.contains("ACLs deny Next: grant Write on"), is_denied, "{text}");
+        assert_ne!(text.contains("stderr"), is_denied, "{text}");
+    }
+}
