@@ -172,3 +172,27 @@ fn disclose(disclosure: &Disclosure<'_>, tables: &mut [Table]) {
         table.disclosed.extend(needed);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::evidence::event::table::Row;
+    use crate::evidence::secrets::digest;
+
+    #[test]
+    fn a_race_discloses_only_its_differences_and_no_credential() {
+        let differing =
+            [("owner", "zoe"), ("password_hash", "PRIVATE"), ("note", "4111111111111111")];
+        let columns = differing.into_iter().chain([("mail", "PRIVATE")]);
+        let values = columns.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        let rows = Some(vec![Row { values, ..Row::default() }]);
+        let mut tables = [Table { rows, ..Table::default() }];
+        keep(disclosure::conceal(&mut tables, &[], now_ms()));
+        let digests = BTreeSet::from(differing.map(|(name, value)| digest(name, value)));
+        let disclosed = disclose_digests(&digests);
+        assert_eq!(disclosed.len(), differing.len());
+        let stored = format!("{tables:?} {disclosed:?}");
+        assert_eq!(stored.matches("zoe").count(), 1, "{stored}");
+        assert!(!stored.contains("PRIVATE") && !stored.contains("411111111111"), "{stored}");
+    }
+}

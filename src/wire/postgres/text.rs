@@ -10,7 +10,7 @@ use crate::wire::sql_tokens::{self, Lexeme, SHOWN_BYTES, Token, has_doubtful_quo
 pub(crate) struct SqlText(Arc<[u8]>);
 
 impl SqlText {
-    pub(super) fn new(sql: &[u8]) -> Self {
+    pub(crate) fn new(sql: &[u8]) -> Self {
         Self(Arc::from(&sql[..sql.len().min(SHOWN_BYTES)]))
     }
 

@@ -159,6 +159,24 @@ fn binary_forms(value: &str) -> Vec<Vec<u8>> {
 mod tests {
     use super::*;
     use crate::wire::operation::FrameOperation;
+    use crate::wire::postgres::text::SqlText;
+
+    #[test]
+    fn the_statements_of_a_race_have_no_literal_parameter_or_field_name() {
+        let mut fields = Vec::new();
+        add_fields("", &serde_json::json!({"PRIVATE_NAME": "PRIVATE_VALUE"}), &mut fields);
+        let log = StatementLog(Mutex::new(Some(Entries { fields, ..Entries::default() })));
+        let mut read =
+            Meaning::from_iter([FrameOperation::new(Operation::Read, Side::Request, &[])]);
+        read.sql = Some(SqlText::new(b"SELECT a FROM t WHERE b = 'PRIVATE' OR c = $1 -- PRIVATE"));
+        let bytes = "PRIVATE_VALUE".into();
+        log.note(&Frame { kind: "Execute".into(), id: None, events: Vec::new(), bytes }, &read, 0);
+        let stored = serde_json::to_string(&log.finish(0)).expect("JSON");
+        assert!(
+            stored.contains("WHERE b = ? OR c = $1") && !stored.contains("PRIVATE"),
+            "{stored}"
+        );
+    }
 
     #[test]
     fn a_statement_gets_the_values_that_were_bound_for_it() {
