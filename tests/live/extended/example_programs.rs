@@ -73,7 +73,7 @@ fn try_judges_a_service_with_text_uuid_or_integer_ids() {
             try_payments_service("fixtures/programs/payments/payments.js", id_format, &[]);
         assert_eq!(exit_code, 0, "{printed}");
         assert!(printed.contains("error-commit-") && !printed.contains("Skipped"), "{printed}");
-        assert!(!printed.contains("the SQL has no event id"), "{printed}");
+        assert!(!printed.contains("at a chosen event: no event id"), "{printed}");
     }
 }
 
