@@ -6,7 +6,9 @@ use crate::env::health::cpu_count;
 const UNITS_PER_BROKER: usize = 8;
 /// The same for a broker that starts on a spare core.
 const UNITS_PER_BROKER_ON_SPARE_CORE: usize = 3;
-const EXTRA_BROKERS_WITHOUT_SPARE_CORES: usize = 3;
+const EXTRA_BROKERS_ON_ANY_MACHINE: usize = 3;
+/// The same for a broker beyond those. It helps only while the units on all others are waiting.
+const UNITS_PER_FURTHER_BROKER: usize = 16;
 /// For the runner and the first servers.
 const RESERVED_CORES: usize = 2;
 /// For the broker and the service that uses it.
@@ -25,10 +27,11 @@ impl Machine {
 
     /// How many copies of a broker would shorten a stage of this many units.
     pub(super) fn extra_brokers(self, units: usize) -> usize {
-        let on_any_machine = (units / UNITS_PER_BROKER).min(EXTRA_BROKERS_WITHOUT_SPARE_CORES);
+        let on_any_machine = (units / UNITS_PER_BROKER).min(EXTRA_BROKERS_ON_ANY_MACHINE);
         let spare_cores = self.cores.saturating_sub(RESERVED_CORES);
-        let room = spare_cores.min(self.available_mib / MIB_PER_BROKER);
-        on_any_machine.max(room.min(units / UNITS_PER_BROKER_ON_SPARE_CORE))
+        let on_spare_cores = spare_cores.min(units / UNITS_PER_BROKER_ON_SPARE_CORE);
+        let worthwhile = on_spare_cores.max(units / UNITS_PER_FURTHER_BROKER);
+        on_any_machine.max(worthwhile.min(self.available_mib / MIB_PER_BROKER))
     }
 }
 
@@ -49,6 +52,8 @@ mod tests {
             Machine { cores, available_mib: gib * 1024 }.extra_brokers(units)
         };
         assert_eq!(extra_brokers(2, 64, 60), 3);
+        assert_eq!(extra_brokers(2, 64, 100), 6);
+        assert_eq!(extra_brokers(2, 4, 100), 3);
         assert_eq!(extra_brokers(16, 64, 60), 14);
         assert_eq!(extra_brokers(64, 256, 60), 20);
         assert_eq!(extra_brokers(64, 9, 60), 6);
