@@ -12,8 +12,8 @@ const LOG_INTERVAL: Duration = Duration::from_secs(60);
 const MIN_ENDED_UNITS: usize = 5;
 /// A unit without planned waits still has to start and to settle.
 const MIN_PLANNED_MS: u64 = 10_000;
-/// Job slots stay empty while units wait for each other. Fitted to recorded runs of `try`.
-const DEPENDENCY_FACTOR: f64 = 1.3;
+/// Stands for later stages, the clean-up and the reports. Fitted to recorded runs of `try`.
+const UNPLANNED_UNITS: f64 = 0.25;
 
 /// Its times are measured from the start of the run. Its maps are by unit id.
 #[derive(Debug, Default)]
@@ -64,9 +64,8 @@ impl TimeLeft {
             longest_ms = longest_ms.max(rest_ms);
         }
         let known_ms = longest_ms.max(work_ms / self.running_since_ms.len() as f64);
-        // The time of one more unit stands for later stages, the clean-up and the reports.
-        let unplanned_ms = spent_ms / self.took_ms.len() as f64;
-        Some(Duration::from_millis(((known_ms + unplanned_ms) * DEPENDENCY_FACTOR) as u64))
+        let unplanned_ms = UNPLANNED_UNITS * spent_ms / self.took_ms.len() as f64;
+        Some(Duration::from_millis((known_ms + unplanned_ms) as u64))
     }
 
     /// For a log, which has no progress bar.
@@ -109,7 +108,7 @@ mod tests {
     fn the_queue_the_longest_unit_or_an_overdue_one_sets_the_time() {
         for (others_s, later_s) in [(&[10; 18][..], 0), (&[10, 90], 0), (&[10, 10], 180)] {
             let left = run(50, others_s).estimate(NOW + Duration::from_secs(later_s));
-            assert_eq!(left, Some(Duration::from_secs(130)), "{others_s:?}");
+            assert_eq!(left, Some(Duration::from_millis(92_500)), "{others_s:?}");
         }
     }
 
@@ -117,7 +116,7 @@ mod tests {
     fn a_log_gets_a_line_once_a_minute_if_enough_units_have_ended() {
         assert_eq!(run(3, &[10, 90]).line_if_due(NOW), None);
         let mut time_left = run(5, &[10, 90]);
-        assert_eq!(time_left.line_if_due(NOW).as_deref(), Some("about 2:10 left"));
+        assert_eq!(time_left.line_if_due(NOW).as_deref(), Some("about 1:32 left"));
         assert_eq!(time_left.line_if_due(NOW + LOG_INTERVAL / 2), None);
     }
 }
