@@ -10,6 +10,8 @@ use super::progress::ProgressEvent;
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// Fewer predict little. The fault-free runs of a service, whose plan is yet to grow, are fewer.
 const MIN_ENDED_UNITS: usize = 5;
+/// The first units of a run have the machine to themselves, so only the latest set the pace.
+const RECENT_UNITS: usize = 16;
 /// A unit without planned waits still has to start and to settle.
 const MIN_PLANNED_MS: u64 = 10_000;
 /// Stands for later stages, the clean-up and the reports. Fitted to recorded runs of `try`.
@@ -21,6 +23,8 @@ pub(crate) struct TimeLeft {
     planned_ms: BTreeMap<String, u64>,
     running_since_ms: BTreeMap<String, u64>,
     took_ms: BTreeMap<String, u64>,
+    /// In the order of their ends.
+    ended_units: Vec<String>,
     last_logged: Duration,
 }
 
@@ -39,6 +43,7 @@ impl TimeLeft {
             ProgressEvent::UnitEnded { unit, took_ms, .. } => {
                 self.running_since_ms.remove(unit);
                 self.took_ms.insert(unit.clone(), *took_ms);
+                self.ended_units.push(unit.clone());
             }
             _ => {}
         }
@@ -51,8 +56,9 @@ impl TimeLeft {
         let planned_ms = |unit: &String| {
             self.planned_ms.get(unit).copied().unwrap_or(0).max(MIN_PLANNED_MS) as f64
         };
-        let spent_ms = self.took_ms.values().sum::<u64>() as f64;
-        let pace = spent_ms / self.took_ms.keys().map(planned_ms).sum::<f64>();
+        let recent = &self.ended_units[self.ended_units.len().saturating_sub(RECENT_UNITS)..];
+        let spent_ms = recent.iter().map(|unit| self.took_ms[unit]).sum::<u64>() as f64;
+        let pace = spent_ms / recent.iter().map(planned_ms).sum::<f64>();
         let mut work_ms: f64 = 0.0;
         let mut longest_ms: f64 = 0.0;
         for unit in self.planned_ms.keys().filter(|unit| !self.took_ms.contains_key(*unit)) {
@@ -64,7 +70,7 @@ impl TimeLeft {
             longest_ms = longest_ms.max(rest_ms);
         }
         let known_ms = longest_ms.max(work_ms / self.running_since_ms.len() as f64);
-        let unplanned_ms = UNPLANNED_UNITS * spent_ms / self.took_ms.len() as f64;
+        let unplanned_ms = UNPLANNED_UNITS * spent_ms / recent.len() as f64;
         Some(Duration::from_millis((known_ms + unplanned_ms) as u64))
     }
 
@@ -110,6 +116,17 @@ mod tests {
             let left = run(50, others_s).estimate(NOW + Duration::from_secs(later_s));
             assert_eq!(left, Some(Duration::from_millis(92_500)), "{others_s:?}");
         }
+    }
+
+    #[test]
+    fn the_latest_units_set_the_pace() {
+        let mut time_left = run(50, &[10, 90]);
+        for id in 0..RECENT_UNITS {
+            let unit = format!("slow-{id}");
+            let ending = UnitEnding::Recorded;
+            time_left.observe(&ProgressEvent::UnitEnded { unit, ending, took_ms: 20_000 }, NOW);
+        }
+        assert_eq!(time_left.estimate(NOW), Some(Duration::from_secs(185)));
     }
 
     #[test]
