@@ -123,10 +123,11 @@ pub(crate) fn failed_cells(evidence: RunEvidence<'_>, cells: &[Cell]) -> BTreeSe
     cells.iter().filter(has_failed).map(|cell| cell.id.clone()).collect()
 }
 
-/// Whether any fault-free run of the plan fails, so that faults would show nothing more.
-pub(crate) fn fails_without_faults(evidence: RunEvidence<'_>) -> bool {
+/// Whether a fault-free run with one of these ids fails, so that faults would show nothing more.
+pub(crate) fn fails_without_faults(evidence: RunEvidence<'_>, ids: &BTreeSet<String>) -> bool {
     let units = judge_units(evidence, Unit::is_reference);
-    units.values().any(|unit| super::fault_free::failure_of(unit, &units).is_some())
+    let mut wanted = ids.iter().filter_map(|id| units.get(id.as_str()));
+    wanted.any(|unit| super::fault_free::failure_of(unit, &units).is_some())
 }
 
 /// The report of one cell. Loads only the histories of those units.

@@ -39,7 +39,7 @@ impl ServiceStages {
                 mark_first_runs(&mut self.plan);
             } else if has_mixed_keys {
                 self.plan = self.plan_again()?;
-            } else if finished.fails_without_faults() {
+            } else if finished.fails_without_faults(&self.plan) {
                 return Ok(None);
             }
         } else if has_ended(&self.plan) && self.discovery.after_faults(finished, service)? {

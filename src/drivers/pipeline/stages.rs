@@ -187,8 +187,15 @@ impl FinishedStages {
         kept
     }
 
-    pub(crate) fn fails_without_faults(&self) -> bool {
-        verdict::fails_without_faults(self.evidence())
+    /// Only the fault-free runs of this plan's cells count. One from before a discovery may have
+    /// ended before the work on a topic that it did not know.
+    pub(crate) fn fails_without_faults(&self, plan: &Plan) -> bool {
+        let mut ids = BTreeSet::from_iter(plan.cells.iter().flat_map(Cell::baseline_ids));
+        // The control of a long workload has short runs of its own.
+        let controls = plan.cells.iter().flat_map(|cell| &cell.controls);
+        let checks = controls.filter_map(|control| plan.unit(&control.unit)?.state_check());
+        ids.extend(checks.flat_map(|check| check.references.iter().chain(&check.burst)).cloned());
+        verdict::fails_without_faults(self.evidence(), &ids)
     }
 
     /// The unit's `state` check, with what its burst and its witness runs have shown.
@@ -210,7 +217,8 @@ impl FinishedStages {
                 plan.units.extend(ids.map(|id| Unit { id, ..burst.clone() }));
             }
         }
-        (plan.units.len() > self.plan.units.len() && !self.fails_without_faults()).then_some(plan)
+        let has_grown = plan.units.len() > self.plan.units.len();
+        (has_grown && !self.fails_without_faults(&self.plan)).then_some(plan)
     }
 
     /// The plan with a second attempt of each unit that an error of the runner has spoiled, or

@@ -306,7 +306,7 @@ impl Exploration {
     fn plan_roles(&mut self, finished: &FinishedStages) -> Option<Plan> {
         let units = finished.first_references();
         let histories = Vec::from_iter(units.iter().filter_map(|unit| finished.history(unit)));
-        self.fails_without_faults = finished.fails_without_faults();
+        self.fails_without_faults = finished.fails_without_faults(&finished.plan);
         let spec = finished.learned_spec(units.last()?)?;
         if self.fails_without_faults || !agree(&spec, &histories) {
             return None;

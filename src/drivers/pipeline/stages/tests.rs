@@ -15,17 +15,22 @@ use crate::saved;
 
 const FAULT_RECORDS: [&str; 3] = ["fault", "intercepted", "probe"];
 
-/// A saved run, reduced to its cell that kills the service.
-fn saved_try(name: &str) -> (TempDir, PathBuf, FinishedStages) {
+fn saved_run(archive: &str, name: &str) -> (TempDir, PathBuf, FinishedStages) {
     let runs = tempfile::tempdir().unwrap();
     let mut tar = std::process::Command::new("tar");
-    tar.args(["-xzf", "fixtures/testdata/saved-runs/513970e8.tar.gz", "-C"]).arg(runs.path());
+    tar.args(["-xzf", &format!("fixtures/testdata/saved-runs/{archive}.tar.gz")]);
+    tar.arg("-C").arg(runs.path());
     assert!(tar.status().unwrap().success());
     let out = runs.path().join(name).join("out");
-    let mut plan = saved::read_plan(&out).unwrap();
-    plan.cells.retain(|cell| cell.scenario.starts_with("try/killed"));
+    let plan = saved::read_plan(&out).unwrap();
     let finished = FinishedStages::new(plan, 2, &out, &saved::read_run_record(&out).unwrap());
     (runs, out, finished)
+}
+
+/// A saved run, reduced to its cell that kills the service.
+fn saved_try(name: &str) -> (TempDir, PathBuf, FinishedStages) {
+    let (runs, out, finished) = saved_run("513970e8", name);
+    (runs, out, finished.with_cells(|cell| cell.scenario.starts_with("try/killed")))
 }
 
 fn subject_file(finished: &FinishedStages) -> PathBuf {
@@ -58,6 +63,15 @@ fn overwrite(finished: &FinishedStages, unit: &str, types: &[&str], filler: &Val
         edited.push('\n');
     }
     fs::write(path, edited).unwrap();
+}
+
+#[test]
+fn a_failed_burst_ends_the_run_only_while_a_cell_uses_it() {
+    let (_runs, _, finished) = saved_run("revision-5", "burst-fails");
+    assert!(finished.fails_without_faults(&finished.plan));
+    let mut replanned = finished.plan.clone();
+    replanned.cells[0].rename_units(&|id: &mut String| *id = id.replace("d5b30cd8", "00000000"));
+    assert!(!finished.fails_without_faults(&replanned));
 }
 
 #[test]
