@@ -491,7 +491,7 @@ fn a_pass_fits_in_15_lines_and_gives_each_warning_once() {
         "redrive: e-0002, e-0007 (in read-only, keeps-failing)",
         "are not judged: log ",
         "payments.id",
-        "a gap, and 14 more in the report",
+        "a gap, and 15 more in the report",
     ] {
         assert_eq!(text.matches(part).count(), 1, "{part}: {text}");
     }
