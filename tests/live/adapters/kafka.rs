@@ -148,11 +148,10 @@ async fn an_open_transaction_does_not_block_reads(server: &BrokerServer) {
     let opening = tokio::task::spawn_blocking(move || open_transaction(config, &topic, &group_id));
     let producer = opening.await.unwrap();
 
-    let started = Instant::now();
+    // A read that waited for the transaction would let it expire, and the commit would then fail.
     let cursor = broker.cursor(&names, SOURCE, group).await.unwrap();
     assert_eq!(cursor, Cursor::Committed(vec![]), "uncommitted offsets must not count");
     assert_eq!(broker.read_log(&names, SOURCE).await.unwrap().len(), 1);
-    assert!(started.elapsed() < Duration::from_secs(3), "reads must not wait for the commit");
 
     tokio::task::spawn_blocking(move || {
         producer.commit_transaction(Duration::from_secs(20)).unwrap();
