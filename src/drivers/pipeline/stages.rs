@@ -194,7 +194,7 @@ impl FinishedStages {
         // The control of a long workload has short runs of its own.
         let controls = plan.cells.iter().flat_map(|cell| &cell.controls);
         let checks = controls.filter_map(|control| plan.unit(&control.unit)?.state_check());
-        ids.extend(checks.flat_map(|check| check.references.iter().chain(&check.burst)).cloned());
+        ids.extend(checks.flat_map(StateSpec::fault_free_ids).cloned());
         verdict::fails_without_faults(self.evidence(), &ids)
     }
 
