@@ -6,6 +6,7 @@ use std::fmt;
 use super::StateSpec;
 use super::diff::{ColumnMask, rows};
 use super::metadata::is_delivery_metadata;
+use super::questions::Question;
 use crate::evidence::event::table::{Table, is_within};
 use crate::evidence::secrets::is_generated;
 
@@ -14,6 +15,7 @@ use crate::evidence::secrets::is_generated;
 pub(crate) enum IgnoreReason {
     Unstable,
     Batching,
+    Conflicts,
     Requested,
     OtherMessages,
     Delivery,
@@ -26,6 +28,7 @@ impl fmt::Display for IgnoreReason {
         f.write_str(match self {
             Self::Unstable => "different in two serial runs, by order or by chance",
             Self::Batching => "different in a burst, by batching or by order",
+            Self::Conflicts => "different in a burst, and assumed to record conflicts",
             Self::Requested => "in `--ignore`",
             Self::OtherMessages => "named like an offset or a count of errors",
             Self::Delivery => "delivery metadata, which a retry may change",
@@ -54,7 +57,10 @@ impl StateSpec {
         let mut ignored = Vec::new();
         for name in names {
             let column = name.strip_prefix(prefix.as_str()).unwrap_or(&name);
-            let reason = if self.ignores_column(first, column) {
+            let question = Question::AttemptColumn(name.clone());
+            let reason = if self.learned.conflicts.contains(&question) {
+                IgnoreReason::Conflicts
+            } else if self.ignores_column(first, column) {
                 IgnoreReason::Requested
             } else if is_delivery_metadata(first.kind, column) {
                 IgnoreReason::Delivery
@@ -106,5 +112,15 @@ mod tests {
             (String::from("t.won"), IgnoreReason::Unstable),
         ];
         assert_eq!(spec.changes(&first, [&first, &second], true).ignored, expected);
+    }
+
+    #[test]
+    fn an_assumed_answer_is_not_the_users() {
+        let run = history_from(&[table("t", "o=e-1 n=1")], None, &[]);
+        let questions = BTreeSet::from([Question::AttemptColumn(String::from("t.n"))]);
+        let mut spec = StateSpec::default().with_answers(&questions);
+        spec.learned.conflicts = questions;
+        let expected = [(String::from("t.n"), IgnoreReason::Conflicts)];
+        assert_eq!(spec.changes(&run, [&run; 2], true).ignored, expected);
     }
 }
