@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::changes::RowChange;
 use super::diff::{ColumnMask, constant_columns, rows};
 use super::questions::Question;
-use super::races::conflicts::{count_redeliveries, has_conflict};
+use super::races::conflicts::{has_conflict, may_count_duplicate, repetitions_in_run};
 use super::{StateSpec, footprints};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -41,7 +41,7 @@ impl StateSpec {
     /// Takes a run and its two references.
     pub(super) fn attempt_questions(&self, histories: [&History; 3]) -> BTreeSet<Question> {
         let mut questions = BTreeSet::new();
-        let has_conflict = has_conflict(histories);
+        let has_conflict = has_conflict(histories, &repetitions_in_run(histories));
         if !has_conflict && !has_fault(histories[0]) {
             return questions;
         }
@@ -106,10 +106,11 @@ impl Candidate<'_> {
             let is_unset = self.constants.get(&column)?.is_none();
             let count = actual.parse::<u64>().unwrap_or(0);
             let counts_failures = (is_unset || expected == "0") && count > 0;
-            let is_delivered_once = |event: &String| count_redeliveries(self.histories, event) == 0;
-            let is_retried = self.has_conflict && owners.iter().all(is_delivered_once)
-                || self.is_retried_job(&owners);
-            let counts_claims = expected == "1" && count > 1 && is_retried;
+            let is_retried = || {
+                self.has_conflict && !may_count_duplicate(self.histories, self.versions, &owners)
+                    || self.is_retried_job(&owners)
+            };
+            let counts_claims = expected == "1" && count > 1 && is_retried();
             if counts_failures || counts_claims {
                 counted_rows.insert(key);
             } else if is_unset {
@@ -233,6 +234,78 @@ pub(super) mod tests {
             let (examination, attribution) =
                 spec.compare(&burst, [&serial; 2], true, SettingNames::FLAGS);
             assert_eq!((examination.finding.result, attribution.assumed_questions.len()), expected);
+        }
+    }
+
+    /// A run of `e-1`, whose row has this count. `overtake` is a commit of another event.
+    fn counting_run(count: u32, steps: &str) -> History {
+        let mut process = json!({"worker": "w", "incarnation": 1});
+        let mut counters = table("t", &format!("o=e-1 sum=5 n={count},o=e-2 sum=9 n=1"));
+        for row in counters.rows.iter_mut().flatten() {
+            row.owners = row.events.iter().cloned().collect();
+        }
+        let mut times_us: Vec<u64> = Vec::new();
+        let mut records = Vec::new();
+        // A record's time is its position, and two records precede these.
+        for (at_us, step) in (2_u64..).zip(steps.split(' ')) {
+            match step {
+                "update" => times_us.push(at_us),
+                "rewrite" => counters.writes += 1,
+                "kill" => process["incarnation"] = json!(2),
+                _ => {}
+            }
+            let event = if step == "overtake" { "e-2" } else { "e-1" };
+            let action =
+                if step == "error" { json!({"sql_error": "40001"}) } else { json!("statement") };
+            records.push(match step {
+                "deliver" => json!({"delivered": {"process": process, "event": event}}),
+                "fault" | "kill" => json!({"fault": {"fault": "f", "stage": {
+                    "triggered": {"process": process, "point": null, "event": event}
+                }}}),
+                "commit" | "overtake" => json!({"committed": {
+                    "event": event, "process": process, "committed_us": at_us, "changes": []
+                }}),
+                _ => json!({"traced": {
+                    "event": event, "process": process, "action": action, "count": 1,
+                    "first_us": at_us, "last_us": at_us
+                }}),
+            });
+        }
+        records.push(json!({"interacted": {
+            "interaction": {"worker": "w", "dependency": "database", "operation": "write"},
+            "requests": times_us.len(), "requests_by_event": {"e-1": times_us.len()},
+            "has_ids": true, "first_times_us": [], "last_us": 0
+        }}));
+        records.push(json!({"requested": {
+            "process": process, "target": {"statement": "UPDATE"},
+            "times_by_event": {"e-1": times_us}, "times_without_id": []
+        }}));
+        let events: Vec<Event> = serde_json::from_value(json!(records)).expect("events");
+        history_from(&[counters], None, &events)
+    }
+
+    #[test]
+    fn a_count_of_conflicts_in_one_instance_is_a_question_but_a_duplicate_fails() {
+        let serial = counting_run(1, "deliver update commit");
+        for (steps, expected) in [
+            ("fault deliver update update commit", Indeterminate),
+            ("deliver kill deliver update update rewrite commit", Indeterminate),
+            ("deliver update fault overtake update commit", Indeterminate),
+            ("deliver deliver update overtake update commit", Indeterminate),
+            ("deliver deliver update overtake update rewrite commit", Violated),
+            ("deliver deliver update update commit", Violated),
+            ("deliver update commit kill deliver update commit", Violated),
+            ("deliver update commit kill deliver update overtake update commit", Violated),
+            ("deliver update commit fault overtake update commit", Violated),
+            ("deliver update fault update commit", Violated),
+            ("deliver update fault error overtake update commit", Violated),
+            ("deliver update fault overtake deliver update commit", Violated),
+        ] {
+            let run = counting_run(2, steps);
+            let (examination, attribution) =
+                StateSpec::default().compare(&run, [&serial; 2], true, SettingNames::FLAGS);
+            assert_eq!(examination.finding.result, expected, "{steps}");
+            assert_eq!(attribution.attempt_questions.is_empty(), expected == Violated, "{steps}");
         }
     }
 

@@ -8,7 +8,7 @@ use crate::evidence::event::trace::TracedAction;
 use crate::evidence::event::{CommittedWrite, Event};
 use crate::names::event_id::{event_id, ordinal_of};
 
-fn commits(history: &History) -> Vec<&CommittedWrite> {
+pub(super) fn commits(history: &History) -> Vec<&CommittedWrite> {
     let commits = history.events().filter_map(|event| match event {
         Event::Committed(write) => Some(write),
         _ => None,

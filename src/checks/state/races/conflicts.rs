@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::noise::Comparer;
 use super::sharing::polls;
-use super::{checkpoints, commits, state_after};
+use super::{checkpoints, commits, retries, state_after};
 use crate::checks::state::attempts::has_fault;
 use crate::checks::state::diff::rows;
 use crate::checks::state::failed_requests::sent_requests;
@@ -16,37 +16,108 @@ use crate::evidence::event::Event;
 use crate::evidence::event::checkpoint::Checkpoint;
 use crate::evidence::event::interaction::ObservedInteraction;
 use crate::evidence::event::table::Table;
+use crate::names::event_id::event_id;
 use crate::names::interaction::{Dependency, Operation};
 
-/// Whether the service repeated a statement, and neither a fault nor a redelivery explains that.
-/// Takes a run without holds, and its two references.
-pub(in crate::checks::state) fn has_conflict(histories: [&History; 3]) -> bool {
+/// A statement that was sent more often than in a serial run.
+pub(in crate::checks::state) struct Repetition {
+    /// `None` if the statement names no event. The counts are then those of whole runs.
+    event: Option<String>,
+    count: usize,
+    usual_count: usize,
+}
+
+/// Whether neither a fault nor a redelivery explains one of a run's repetitions. Its two references
+/// follow the run.
+pub(in crate::checks::state) fn has_conflict(
+    histories: [&History; 3],
+    repetitions: &[Repetition],
+) -> bool {
+    let run = histories[0];
+    let is_undisturbed = !has_fault(run)
+        && run.planned_events().all(|one| count_redeliveries(histories, &one.event) == 0);
+    let do_counts_suffice = !may_repeat_batches(run);
+    let affected = run.affected_events();
+    repetitions.iter().any(|repetition| {
+        let Some(event) = &repetition.event else { return is_undisturbed };
+        let deliveries = 1 + count_redeliveries(histories, event);
+        let is_unexplained = do_counts_suffice
+            && !affected.contains_key(event)
+            && repetition.count > repetition.usual_count * deliveries;
+        is_unexplained || retries::is_retried(histories, event)
+    })
+}
+
+/// A fault can make one instance repeat a whole batch without a redelivery.
+fn may_repeat_batches(run: &History) -> bool {
+    has_fault(run) && !commits::have_several_writers(run)
+}
+
+/// In a run with a conflict: whether a row of these events may have counted a duplicate instead.
+pub(in crate::checks::state) fn may_count_duplicate(
+    histories: [&History; 3],
+    versions: &[Table; 3],
+    owners: &BTreeSet<String>,
+) -> bool {
     let [run, first, second] = histories;
-    let is_disturbed = has_fault(run);
-    // A fault can make one instance repeat a whole batch. The burst shows conflicts of its threads.
-    if is_disturbed && !commits::have_several_writers(run) {
+    let is_redelivered = owners.iter().any(|event| count_redeliveries(histories, event) > 0);
+    if !is_redelivered && !may_repeat_batches(run) {
         return false;
     }
-    let affected = run.affected_events();
-    statements(run).any(|sent| {
+    let has_further_writes = versions[0].writes > versions[1].writes;
+    let may_be_duplicated = |event: &String| {
+        retries::has_further_commit(histories, event)
+            || has_further_writes && retries::has_copies(run, event)
+    };
+    !owners.iter().any(|event| retries::is_retried(histories, event))
+        || owners.iter().any(may_be_duplicated)
+        || commits::compare_unnamed(run, &[first, second], &versions[1].label()).is_gt()
+}
+
+pub(in crate::checks::state) fn repetitions_in_run(histories: [&History; 3]) -> Vec<Repetition> {
+    let [run, first, second] = histories;
+    let mut repetitions = Vec::new();
+    for sent in statements(run) {
         let serial = [first, second]
             .map(|history| statements(history).find(|one| one.interaction == sent.interaction));
-        let [Some(usual), Some(repeated)] = serial else { return false };
-        if !usual.has_ids {
-            // The number of polls differs between any two runs.
-            let is_further = usual.requests == repeated.requests && sent.requests > usual.requests;
-            return is_further
-                && !is_disturbed
-                && run.planned_events().all(|one| count_redeliveries(histories, &one.event) == 0);
+        let [Some(usual), Some(repeated)] = serial else { continue };
+        let mut note = |event: Option<&String>, count: u32, usual_count: u32| {
+            let [count, usual_count] = [count as usize, usual_count as usize];
+            if count > usual_count {
+                repetitions.push(Repetition { event: event.cloned(), count, usual_count });
+            }
+        };
+        if usual.has_ids {
+            let counts =
+                usual.requests_by_event.values().chain(repeated.requests_by_event.values());
+            let Some(&most) = counts.max() else { continue };
+            for (event, count) in &sent.requests_by_event {
+                note(Some(event), *count, most);
+            }
+        } else if usual.requests == repeated.requests {
+            // It is no poll, because the number of those differs between any two runs.
+            note(None, sent.requests, usual.requests);
         }
-        let counts = usual.requests_by_event.values().chain(repeated.requests_by_event.values());
-        let Some(&most) = counts.max() else { return false };
-        sent.requests_by_event.iter().any(|(event, &count)| {
-            count > most
-                && !affected.contains_key(event)
-                && count as usize > most as usize * (1 + count_redeliveries(histories, event))
-        })
-    })
+    }
+    repetitions
+}
+
+/// A step of an overlap also knows the event of a statement without an id.
+fn repetitions_in_step(step: &Checkpoint, references: [&History; 2]) -> Vec<Repetition> {
+    let polls = polls(references.into_iter());
+    let mut repetitions = Vec::new();
+    for sent in BTreeSet::from_iter(&step.statements) {
+        let (ordinal, text) = sent;
+        let count = step.statements.iter().filter(|other| *other == sent).count();
+        let serial = references.into_iter().flat_map(footprints::of);
+        let counts =
+            serial.map(|usual| usual.statements.iter().filter(|one| one.text == *text).count());
+        let usual_count = counts.max().unwrap_or(0);
+        if count > usual_count && !polls.contains(text) {
+            repetitions.push(Repetition { event: Some(event_id(*ordinal)), count, usual_count });
+        }
+    }
+    repetitions
 }
 
 fn statements(history: &History) -> impl Iterator<Item = &ObservedInteraction> {
@@ -59,7 +130,7 @@ fn statements(history: &History) -> impl Iterator<Item = &ObservedInteraction> {
 }
 
 /// How many more messages or requests had this event in a run than in its first reference.
-pub(in crate::checks::state) fn count_redeliveries(histories: [&History; 3], event: &str) -> usize {
+fn count_redeliveries(histories: [&History; 3], event: &str) -> usize {
     let count = |history: &History| {
         let requests = sent_requests(history).filter(|request| request.event == event);
         history.delivery_times(event).len() + requests.count()
@@ -76,7 +147,8 @@ pub(super) fn questions(
     let histories = comparer.histories();
     let [history, first, second] = histories;
     let checkpoint = checkpoints(history).get(step).copied()?;
-    if !checkpoint.is_overlapped() || !has_further_statement(checkpoint, [first, second]) {
+    let repetitions = repetitions_in_step(checkpoint, [first, second]);
+    if !checkpoint.is_overlapped() || !has_conflict(histories, &repetitions) {
         return None;
     }
     let actual = state_after(history, step);
@@ -87,20 +159,6 @@ pub(super) fn questions(
     }
     questions.retain(|question| !comparer.spec.has_answered(question));
     (!questions.is_empty()).then_some(questions)
-}
-
-/// Whether an event sent a statement more often than any event does in a serial run.
-fn has_further_statement(step: &Checkpoint, references: [&History; 2]) -> bool {
-    let polls = polls(references.into_iter());
-    step.statements.iter().any(|sent| {
-        let (_, text) = sent;
-        let count = step.statements.iter().filter(|other| *other == sent).count();
-        let mut serial = references.into_iter().flat_map(footprints::of);
-        let is_usual = serial.any(|footprint| {
-            footprint.statements.iter().filter(|one| one.text == *text).count() >= count
-        });
-        !is_usual && !polls.contains(text)
-    })
 }
 
 fn rows_of_all_steps(witness: &History, label: &str) -> Table {

@@ -13,6 +13,7 @@ pub(crate) mod holds;
 mod noise;
 pub(crate) mod overlap;
 pub(crate) mod pairing;
+mod retries;
 pub(crate) mod sharing;
 #[cfg(test)]
 mod tests;
