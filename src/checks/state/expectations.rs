@@ -21,11 +21,6 @@ pub(crate) enum QueryError {
     Empty,
     #[error("the query has {0} statements: give each as a query of its own")]
     SeveralStatements(usize),
-    #[error(
-        "a query must start with SELECT, WITH, TABLE or VALUES; quote a query with commas in a \
-         YAML `[...]` list, which otherwise splits it"
-    )]
-    NoQuery,
 }
 
 /// The only statement of a query, without its comments and its semicolon.
@@ -33,13 +28,22 @@ pub(crate) fn statement_of(query: &str) -> Result<String, QueryError> {
     let mut statements = split_statements(query);
     match statements.len() {
         0 => Err(QueryError::Empty),
-        1 if starts_like_query(&statements[0]) => Ok(statements.remove(0)),
-        1 => Err(QueryError::NoQuery),
+        1 => Ok(statements.remove(0)),
         count => Err(QueryError::SeveralStatements(count)),
     }
 }
 
-/// It runs as a subquery, so no server would accept anything else. `#` starts a comment in MySQL.
+/// For a text that looks like the rest of a split query. It is no error, because PostgreSQL also
+/// runs a bare join, such as `a JOIN b USING (id)`.
+pub(crate) fn query_warning(query: &str) -> Option<&'static str> {
+    let statement = statement_of(query).ok()?;
+    (!starts_like_query(&statement)).then_some(
+        "an `expect` query does not start with SELECT, WITH, TABLE or VALUES; quote a query with \
+         commas in a YAML `[...]` list, which otherwise splits it",
+    )
+}
+
+/// `#` starts a comment in MySQL.
 fn starts_like_query(statement: &str) -> bool {
     let text = statement.trim_start_matches(|c: char| c == '(' || c.is_whitespace());
     let word = text.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default();
@@ -202,12 +206,17 @@ mod tests {
             ("SELECT ';', $$;$$; -- none; ever", Ok("SELECT ';', $$;$$")),
             ("/* a; */ TABLE t -- b", Ok("TABLE t")),
             ("SELECT 'é' -- a\nFROM t;;", Ok("SELECT 'é' \nFROM t")),
-            ("( select*from a) EXCEPT TABLE b", Ok("( select*from a) EXCEPT TABLE b")),
-            ("table_id FROM seats", Err(QueryError::NoQuery)),
+            ("a JOIN b USING (id)", Ok("a JOIN b USING (id)")),
             (" ; -- TABLE t", Err(QueryError::Empty)),
             ("TABLE a; TABLE b", Err(QueryError::SeveralStatements(2))),
         ] {
             assert_eq!(statement_of(query), expected.map(String::from), "{query}");
         }
+    }
+
+    #[test]
+    fn the_rest_of_a_split_query_gets_a_warning() {
+        assert!(query_warning("table_id FROM seats").is_some());
+        assert_eq!(query_warning("/* a */ ( select*from a) EXCEPT TABLE b"), None);
     }
 }

@@ -92,7 +92,6 @@ fn mistakes_are_located() {
         ("env: {A: {broker}}", Rule::WrongType, 7, "single quotes"),
         ("output: {topic}-totals", Rule::BadSyntax, 16, "single quotes"),
         ("env: [A]", Rule::WrongType, 7, "expected NAME=VALUE"),
-        ("expect: [SELECT a, b FROM t]", Rule::WrongType, 20, "quote a query with commas"),
         ("allow-extra: true", Rule::WrongType, 14, "expected table names"),
         ("quiet: 1", Rule::WrongType, 8, "`true` or `false`"),
         ("try: {broker: kafak}", Rule::UnknownWord, 15, "did you mean `kafka`?"),

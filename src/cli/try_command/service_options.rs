@@ -14,7 +14,7 @@ use super::input_options::InputOptions;
 use super::probe_options::ProbeOptions;
 use super::request_options::RequestOptions;
 use crate::checks::state::StateSpec;
-use crate::checks::state::expectations::{QueryError, statement_of};
+use crate::checks::state::expectations::{QueryError, query_warning, statement_of};
 use crate::checks::state::risks::Risk;
 use crate::cli::option_error::OptionError;
 use crate::cli::output;
@@ -275,6 +275,7 @@ impl ServiceOptions {
         let consumer = self.with_consumer_settings(program);
         inputs::check(&consumer, &samples.with_setup())?;
         let state = self.state_check(arguments);
+        self.expect.iter().filter_map(|query| query_warning(query)).for_each(stderr::warn_once);
         for program in [&consumer].into_iter().chain(&redriver).chain(&relay).chain(&producer) {
             http_options::check_placeholders(program, &consumer.http)?;
             check_program(program, &state.tables)?;

@@ -2,7 +2,7 @@
 //! judges it. Worker settings are rejected, because nothing would pass them to the program.
 
 use crate::checks::CheckSpec;
-use crate::checks::state::expectations::{QueryError, statement_of};
+use crate::checks::state::expectations::{QueryError, query_warning, statement_of};
 use crate::checks::state::{StateSpec, WorkloadSize};
 use crate::names::Role;
 use crate::spec::FaultSpec;
@@ -116,6 +116,10 @@ pub(super) fn validate_state_check(validator: &mut Validator, route: &YamlPath, 
         if let Err(error) = statement_of(query) {
             let rule = if error == QueryError::Empty { Rule::EmptyText } else { Rule::OutOfBounds };
             validator.report(rule, &route.key("expect").item(index), error.to_string());
+        } else if let Some(message) = query_warning(query) {
+            let warning = ProblemDetails::new(message.to_owned()).warning();
+            let query_route = route.key("expect").item(index);
+            validator.report_diagnostic(Rule::OutOfBounds, &query_route, warning);
         }
     }
     let check_names = || validator.checks().map(CheckSpec::name);
