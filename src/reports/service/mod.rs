@@ -125,7 +125,8 @@ impl ServiceRun<'_> {
         let mut words = vec![String::from("ackproof try")];
         let against = self.facts.against.iter();
         words.extend(against.map(|value| format!("--against {}", shell_quote(value))));
-        words.push(format!("--only {}", shell_quote(self.facts.full_name(id))));
+        // Unlike a short id, a full name also selects the scenarios that start with it.
+        words.push(format!("--only {}", shell_quote(id)));
         if comparison::needs_both_versions(id) {
             // The saved suite has only the new version.
             return Rerun { try_command: None, run_command: words.join(" ") };

@@ -49,12 +49,12 @@ fn a_regression_without_a_failed_check_is_no_stall() {
 }
 
 #[test]
-fn a_short_id_is_written_out_except_in_json() {
+fn a_short_id_is_written_out_except_in_json_and_commands() {
     let mut run = Run::new().fail("sigterm", &[value("likes", "99", Ordering::Less)]);
     let explored = run.facts.exploration.as_mut().expect("an exploration");
     explored.full_names.0.insert(String::from("sigterm"), String::from("sigterm-read-posts"));
     let text = run.prose();
-    for expected in ["Scenario: sigterm-read-posts: ", "--only sigterm-read-posts`"] {
+    for expected in ["Scenario: sigterm-read-posts: ", "--only sigterm`"] {
         assert!(text.contains(expected), "{text}");
     }
     let json = serde_json::to_string(&run.result(&[]).scenarios).expect("JSON");
