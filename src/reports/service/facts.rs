@@ -56,6 +56,7 @@ impl ServiceFacts {
         let mut merged = Self::default();
         for part in parts {
             merged.suite = merged.suite.or_else(|| part.suite.clone());
+            merged.options_sha256 = merged.options_sha256.or_else(|| part.options_sha256.clone());
             if merged.against.is_empty() {
                 merged.against.clone_from(&part.against);
                 merged.accepted.clone_from(&part.accepted);

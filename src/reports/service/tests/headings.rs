@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 
 use super::{Cause, Outcome, Run, value};
 use crate::reports::service::explanation::live_finding;
+use crate::reports::service::facts::ServiceFacts;
 use crate::verdict::grounds::{Ground, LocatedGround};
 
 #[test]
@@ -75,4 +76,13 @@ fn a_denied_transaction_names_the_acl_instead_of_the_log() {
         assert_eq!(text.contains("ACLs deny Next: grant Write on"), is_denied, "{text}");
         assert_ne!(text.contains("stderr"), is_denied, "{text}");
     }
+}
+
+#[test]
+fn a_failure_before_any_fault_is_repeated_with_try() {
+    let mut run = Run::new().fail("replay", &[value("likes", "99", Ordering::Less)]);
+    let saved = ServiceFacts { options_sha256: Some(String::from("0")), ..ServiceFacts::default() };
+    run.facts = ServiceFacts::merge([&saved]);
+    let text = run.prose();
+    assert!(text.contains("Rerun: `ackproof try` with your other options"), "{text}");
 }
