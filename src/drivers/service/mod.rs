@@ -312,8 +312,7 @@ fn on_cluster(
 
 /// The saved suite also has the scenarios that `--only`, `--skip` and `--shard` leave out.
 fn saved_scenarios(entries: &[Entry]) -> Vec<Scenario> {
-    let is_saved =
-        |entry: &&Entry| !matches!(entry.choice, Choice::Equivalent | Choice::BeyondLimit);
+    let is_saved = |entry: &&Entry| entry.choice.saves(&entry.candidate);
     entries.iter().filter(is_saved).map(|entry| entry.candidate.scenario.clone()).collect()
 }
 

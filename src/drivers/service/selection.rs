@@ -76,6 +76,17 @@ pub(super) enum Choice {
     BeyondLimit,
 }
 
+impl Choice {
+    /// Whether the saved suite has the scenario. A script may select a demoted one from it by id.
+    pub(super) fn saves(self, candidate: &Candidate) -> bool {
+        match self {
+            Self::Equivalent => candidate.is_demoted,
+            Self::BeyondLimit => false,
+            _ => true,
+        }
+    }
+}
+
 pub(super) struct Entry {
     pub candidate: Candidate,
     pub choice: Choice,
@@ -212,7 +223,7 @@ impl Selection {
         let mut choices = self.choose(&candidates);
         // The others are written as changes to the first, so that one is always kept.
         let mut saved: Vec<usize> = (0..choices.len()).collect();
-        saved.retain(|index| choices[*index] != Choice::Equivalent);
+        saved.retain(|index| choices[*index].saves(&candidates[*index]));
         saved.sort_by_key(|index| {
             (*index > 0 && choices[*index] != Choice::Selected, !candidates[*index].is_default)
         });

@@ -53,7 +53,7 @@ pub(super) struct Candidate {
     pub has_bad_message: bool,
     /// False if it is equivalent to another scenario, or a pipeline leaves it to `--thorough`.
     pub is_default: bool,
-    /// Whether 0.4.0 ran it by default, so that a prefix in `--only` still selects it.
+    /// Whether 0.4.0 ran it by default, so that it is saved and a prefix in `--only` selects it.
     pub is_demoted: bool,
     /// Whether it is likely to find a bug, so that it starts early and `--quick` keeps it.
     pub is_quick: bool,

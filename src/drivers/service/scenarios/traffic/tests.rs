@@ -114,3 +114,15 @@ fn a_key_shared_service_gets_a_single_batch() {
         assert_ne!(options.contains_key("batch_timeout_ms"), is_key_shared);
     }
 }
+
+#[test]
+fn a_former_default_scenario_stays_in_the_saved_suite() {
+    let service = service(false);
+    let scenarios = Scenarios { service: &service, behaviour: &Behaviour::typical(&service) };
+    let entries = Selection::default().apply(scenarios.candidates());
+    for (name, is_saved) in [("traffic-load-killed", true), ("traffic-compaction", false)] {
+        let entry = entries.iter().find(|entry| entry.candidate.name == name).expect(name);
+        assert_eq!(entry.choice, Choice::Equivalent, "{name}");
+        assert_eq!(entry.choice.saves(&entry.candidate), is_saved, "{name}");
+    }
+}
