@@ -65,7 +65,7 @@ fn omission(choice: Choice) -> Omission {
         Choice::Selected | Choice::Postponed => Omission::EarlyEnd,
         Choice::OtherShard => Omission::OtherShard,
         Choice::Skipped => Omission::Skipped,
-        Choice::NotSelected => Omission::NotSelected,
+        Choice::NotSelected | Choice::UnselectedEquivalent => Omission::NotSelected,
         Choice::NotQuick => Omission::NotQuick,
         Choice::BeyondLimit => Omission::BeyondLimit,
         Choice::Equivalent => Omission::Equivalent,

@@ -73,6 +73,8 @@ pub(super) enum Choice {
     /// It is in the saved suite too.
     Skipped,
     Equivalent,
+    /// `--thorough` asks for it, but `--only` does not.
+    UnselectedEquivalent,
     BeyondLimit,
 }
 
@@ -80,7 +82,7 @@ impl Choice {
     /// Whether the saved suite has the scenario. A script may select a demoted one from it by id.
     pub(super) fn saves(self, candidate: &Candidate) -> bool {
         match self {
-            Self::Equivalent => candidate.is_demoted,
+            Self::Equivalent | Self::UnselectedEquivalent => candidate.is_demoted,
             Self::BeyondLimit => false,
             _ => true,
         }
@@ -250,17 +252,22 @@ impl Selection {
         };
         let is_successor =
             |name: &String| self.unmatched.iter().any(|lost| lost.successors.contains(name));
+        let left_out = if self.is_thorough && !self.only.is_empty() {
+            Choice::UnselectedEquivalent
+        } else {
+            Choice::Equivalent
+        };
         let without_selectors = |candidate: &Candidate| match candidate.is_default {
             true if self.only.is_empty() && self.is_quick && !candidate.is_quick => {
                 Choice::NotQuick
             }
             _ if self.only.is_empty() && runs_unasked(candidate) => Choice::Selected,
             _ if is_successor(&candidate.name) => Choice::Selected,
-            false if self.only.is_empty() || !candidate.is_demoted => Choice::Equivalent,
+            false if self.only.is_empty() || !candidate.is_demoted => left_out,
             _ if candidate.is_prelude && self.may_select(RECOVERY_PREFIX) => Choice::Selected,
             _ if candidate.shows_start_up && self.may_select(START_UP_PREFIX) => Choice::Selected,
             true => Choice::NotSelected,
-            false => Choice::Equivalent,
+            false => left_out,
         };
         let mut choices: Vec<Choice> = candidates.iter().map(without_selectors).collect();
         for selector in &self.only {

@@ -434,3 +434,14 @@ fn only_the_broker_restart_of_a_transactional_service_has_broker_settings() {
     behaviour.normal.steps.push(step("consumer", Broker, Commit, ""));
     assert_eq!(with_settings(&behaviour), ["broker-restart"]);
 }
+
+#[test]
+fn thorough_is_suggested_only_if_it_is_missing() {
+    let (service, behaviour) = pipeline();
+    for is_thorough in [false, true] {
+        let scenarios = Scenarios { service: &service, behaviour: &behaviour };
+        let entries = Selection { is_thorough, ..only("replay") }.apply(scenarios.candidates());
+        let gaps = Coverage { scenarios, entries: &entries }.gaps();
+        assert_ne!(gaps.concat().contains("add --thorough"), is_thorough, "{gaps:?}");
+    }
+}
