@@ -137,6 +137,7 @@ try_denied() {
   ACKPROOF=$ackproof "$here/../../fixtures/services/python/try" kafka inbox --cluster edited.yaml \
     --only traffic-log --settle 1 --dir output/try-denied 2>&1 | tee "$log" || status=$?
   [[ $status = 3 && $(<"$log") = *"$2"* ]] || fail "expected '$2', got exit code $status"
+  if grep -q '[0-9a-f]-probe' "$log"; then fail "'$2' came with the name of the probe"; fi
   [ "$(wc -c <"$log")" -le 3000 ] || fail "'$2' came with more than 3000 bytes"
 }
 
@@ -152,7 +153,7 @@ check_broker() {
   local mechanism
   grep -q "declared version $version" output/run/conformance.yaml || fail "no declared version"
   rejected 's/SCRAM-SHA-512/PLAIN/; s/SECRET/WRONG/' 'authentication failed'
-  rejected 's/SCRAM-SHA-512/PLAIN/; s/tester/guest/' 'Read permission'
+  rejected 's/SCRAM-SHA-512/PLAIN/; s/tester/guest/' 'Read permission on group ap-*'
   rejected 's/SCRAM-SHA-512/PLAIN/; s/tester/reader/' 'Topic authorization failed'
   rejected '/sasl/d' 'check the address'
   check_properties

@@ -99,14 +99,21 @@ impl ClusterSession {
     /// Checks the permissions and the version, and returns the cluster's observer.
     pub(crate) async fn observer(&self) -> Result<(Arc<dyn Broker>, Attestation)> {
         let file = &self.gateway.cluster.file;
+        // Permissions are granted on the prefix. The name of the probe differs in each run.
+        let name_prefix = |error: Error| {
+            let probe = format!("{}probe", self.prefix);
+            let pattern = format!("{}*", file.prefix());
+            Error::new(error.kind(), error.to_string().replace(&probe, &pattern))
+        };
         let (broker, reported) = match file.broker {
             // The Kafka protocol has no request for the release.
             BrokerKind::Kafka => {
-                (with_timeouts(KafkaObserver::connect_external(self).await?), None)
+                let observer = KafkaObserver::connect_external(self).await.map_err(name_prefix)?;
+                (with_timeouts(observer), None)
             }
             BrokerKind::Pulsar => {
                 let observer = PulsarObserver::external(self)?;
-                observer.check_permissions(&self.prefix).await?;
+                observer.check_permissions(&self.prefix).await.map_err(name_prefix)?;
                 let reported = observer.reported_version().await.map_err(Error::other)?;
                 (with_timeouts(observer), reported)
             }
