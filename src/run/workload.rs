@@ -33,9 +33,8 @@ pub const REDRIVE_ID: &str = "r1";
 /// The faulty redriver pattern that gives DLQ messages new ids.
 const FRESH_ID: &str = "fresh-id";
 const MAX_SMALL_EVENTS: u32 = 1_000;
-/// The events in the large volume of `try`, unless the service is slow. The usual polls, queues and
-/// caches hold up to 1,024.
-pub(crate) const DEFAULT_VOLUME: u32 = 1_200;
+/// The events in the large volume of `try`, unless the service is slow.
+pub(crate) const DEFAULT_VOLUME: u32 = 2_000;
 
 /// One publish of an event, as the history records it and as the producer receives it.
 pub(super) struct Publish {

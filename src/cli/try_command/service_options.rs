@@ -147,7 +147,7 @@ pub(crate) struct ServiceOptions {
     /// Let each outage last this long, to outlast the service's retries [default: 10].
     #[arg(long, value_name = "SECONDS")]
     pub(crate) outage: Option<NonZeroU16>,
-    /// Publish this many events in the test of a large volume, or none with 0 [default: 1200, or
+    /// Publish this many events in the test of a large volume, or none with 0 [default: 2000, or
     /// fewer for a slow service].
     #[arg(long, value_name = "EVENTS", value_parser = clap::value_parser!(u32).range(..=50_000))]
     volume: Option<u32>,

@@ -10,8 +10,8 @@ use crate::drivers::service::matrix::{
 use crate::names::BrokerKind;
 use crate::run::workload::DEFAULT_VOLUME;
 
-/// The largest that fits in the budget is used.
-const DEFAULT_VOLUMES: [u32; 3] = [DEFAULT_VOLUME, 500, 200];
+/// The largest that fits in the budget is used. The usual queues and caches hold up to 1,024.
+const DEFAULT_VOLUMES: [u32; 4] = [DEFAULT_VOLUME, 1_200, 500, 200];
 /// For one run of a volume. It is generous, because a busy machine inflates the estimate.
 const VOLUME_BUDGET: Duration = Duration::from_secs(120);
 const SLOW_SERVICE: &str = "the service is slow on this machine; pass --volume";
@@ -32,7 +32,7 @@ impl Scenarios<'_> {
         }
         let is_reduced = self.service.volume.is_none() && self.volume() < DEFAULT_VOLUMES[0];
         if is_reduced && self.check_property("load", Property::Volume).is_ok() {
-            gaps.push(("over a thousand events", SLOW_SERVICE));
+            gaps.push(("thousands of events", SLOW_SERVICE));
         }
         gaps
     }
