@@ -30,7 +30,8 @@ impl SetupFailure {
         match self {
             Self::ImageBuild => "`docker build ",
             Self::ClientFetch => " cannot be fetched ",
-            Self::TransactionDenied => "Transactional Id authorization failed",
+            // The name of Kafka's error code, which a worker can report only within a text.
+            Self::TransactionDenied => "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
         }
     }
 }

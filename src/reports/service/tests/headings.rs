@@ -64,11 +64,11 @@ fn a_short_id_is_written_out_except_in_json_and_commands() {
 
 #[test]
 fn a_denied_transaction_names_the_acl_instead_of_the_log() {
-    for (error, is_denied) in [("Transactional Id authorization failed", true), ("Busy", false)] {
+    for (error, is_denied) in [("TRANSACTIONAL_ID_AUTHORIZATION_FAILED", true), ("Busy", false)] {
         let mut run = Run::new();
         let cell = run.cell("replay");
         (cell.outcome, cell.cause) = (Outcome::Inconclusive, Some(Cause::Environment));
-        cell.reason = format!("its stderr ends with: Broker: {error}");
+        cell.reason = format!("a fatal error: {error}; its stderr ends with: nothing");
         let ground = Ground::Other(Cause::Environment, cell.reason.clone());
         let notes = run.notes.entry(String::from("replay")).or_default();
         notes.ground = Some(LocatedGround { ground, is_fault_free: false });
