@@ -18,7 +18,7 @@ const CORRECT_SETUP: &str = "correct what failed, or lower --jobs if a request t
 const USE_PROXIES: &str = "connect only to the addresses that ackproof passes, such as $BROKER";
 const COMPARE_MORE: &str = "check that each event has an effect that --ignore and --effects keep";
 const RAISE_TIMEOUT: &str = "raise --timeout if the service is only slow; the report has its log";
-const SET_OPTION: &str = "run the scenario alone; if the reason names an option, set it first";
+const SET_OPTION: &str = "set the option that the reason names, if any, and run again";
 
 /// What happened, why, and what to do about it.
 #[derive(Debug, Clone, PartialEq)]
