@@ -209,14 +209,18 @@ impl RiskRun<'_> {
 
     /// It counts in every scenario, because none of them compares the earlier messages.
     fn assess_coalescing(&self) -> Assessment {
+        let is_denied = self.spec.deny.contains(&Risk::Coalescing);
         // The plans of older releases have neither, and keep their reports.
-        let is_reported = self.spec.witness || self.spec.deny.contains(&Risk::Coalescing);
+        let is_reported = self.spec.witness || is_denied;
         if !is_reported || self.spec.burst.is_none() {
             return Assessment::NoEvidence;
         }
         let mut dependences = self.spec.learned.batching.dependences.iter();
-        let coalesced = dependences.find(|(_, dependence)| {
-            matches!(dependence, Dependence::LatestPerKey | Dependence::Snapshots(_))
+        let coalesced = dependences.find(|(_, dependence)| match dependence {
+            Dependence::LatestPerKey => true,
+            // Their versions suggest that a later one is meant to replace the earlier ones.
+            Dependence::Snapshots(_) => is_denied,
+            _ => false,
         });
         match coalesced {
             Some((table, _)) => Assessment::Observed(Evidence::Coalesced { table: table.clone() }),

@@ -460,6 +460,16 @@ fn a_burst_that_drops_earlier_messages_is_a_risk_except_in_an_older_plan() {
 }
 
 #[test]
+fn versioned_snapshots_are_coalescing_only_if_that_is_denied() {
+    let run = history(3, &[]);
+    let mut spec = StateSpec { burst: Some("burst".into()), witness: true, ..StateSpec::default() };
+    spec.learned.batching.dependences.push(("outbox".into(), Dependence::Snapshots("key".into())));
+    assert_eq!(without_fault(Risk::Coalescing, &spec, &run, &run), Assessment::Absent);
+    spec.deny.push(Risk::Coalescing);
+    assert!(matches!(without_fault(Risk::Coalescing, &spec, &run, &run), Assessment::Observed(_)));
+}
+
+#[test]
 fn copies_for_every_event_are_a_risk_and_one_of_them_is_enough() {
     let judge = |run: &str, usual: &str| {
         let [run, usual] = [run, usual].map(|rows| history(3, &[output(rows)]));
