@@ -222,6 +222,22 @@ pub(crate) struct EventAttribution {
     pub(crate) attempt_questions: BTreeSet<Question>,
 }
 
+/// The versions of a judged table, and its differences.
+type WrongTable = ([Table; 3], Vec<Difference>);
+
+/// The result of comparing all tables, before any question is asked.
+struct StateComparison {
+    examination: Examination,
+    attribution: EventAttribution,
+    wrong_tables: Vec<WrongTable>,
+}
+
+impl StateComparison {
+    fn undecided(examination: Examination) -> Self {
+        Self { examination, attribution: EventAttribution::default(), wrong_tables: Vec::new() }
+    }
+}
+
 impl Rule for StateSpec {
     fn apply(&self, _history: &History, _scope: &Scope) -> Examination {
         self.tally().finish_undecided("the fault-free runs are missing")
@@ -349,19 +365,18 @@ impl StateSpec {
 
     fn compare_tables(
         &self,
-        history: &History,
-        references: [&History; 2],
+        histories: [&History; 3],
         is_ordered: bool,
         names: SettingNames,
-    ) -> (Examination, EventAttribution) {
+    ) -> StateComparison {
         let mut tally = self.tally();
-        let histories = [history, references[0], references[1]];
+        let [history, references @ ..] = histories;
         let unfinished = self.unfinished_run(histories, names);
         let unusable = unfinished.or_else(|| self.unusable_probe(histories, names));
         let unusable =
             unusable.or_else(|| self.learned.testimony.lack.as_ref().map(ToString::to_string));
         if let Some(reason) = unusable.or_else(|| self.unusable_reason(references[0], names)) {
-            return (tally.finish_undecided(reason), EventAttribution::default());
+            return StateComparison::undecided(tally.finish_undecided(reason));
         }
         let redriven = self.redriven(history);
         let is_ordered = order::is_same_order(histories, is_ordered);
@@ -369,6 +384,7 @@ impl StateSpec {
         let mut ignored = Vec::new();
         let mut timed = Vec::new();
         let mut differences = Vec::new();
+        let mut wrong_tables = Vec::new();
         for versions in self.written_tables(histories) {
             let [table, reference, _] = &versions;
             if self.ignores(reference) {
@@ -385,19 +401,21 @@ impl StateSpec {
             ignored.extend(self.learned.batching.left_out_of(reference));
             timed.extend(comparison.timed);
             rows(reference).iter().for_each(|_| tally.count_item());
-            match comparison.differences {
+            match &comparison.differences {
                 Err(reason) if seeded::has_seed(versions.each_ref()) => {
                     tally.mark_check_undecided(reason)
                 }
                 Err(reason) => {
                     tally.mark_check_undecided(format!("{reason}; add it to {}", names.ignore))
                 }
-                Ok(diffs) if !is_ordered && self.may_be_reordering(table, reference, &diffs) => {
+                Ok(diffs) if !is_ordered && self.may_be_reordering(table, reference, diffs) => {
                     let reason = "the state depends on the delivery order, which is not guaranteed";
                     tally.mark_check_undecided(format!("{reason}: {}", diffs[0].text));
                 }
-                Ok(diffs) => differences.extend(diffs),
+                Ok(diffs) => differences.extend_from_slice(diffs),
             }
+            let found = comparison.differences.ok().filter(|diffs| !diffs.is_empty());
+            wrong_tables.extend(found.map(|diffs| (versions, diffs)));
         }
         notes.extend(self.excuse_stored_failures(&mut differences, histories));
         let diverted = &self.diverted(history, references[0]) - &redriven;
@@ -405,14 +423,14 @@ impl StateSpec {
         let summary = format_count(differences.len() as u64, "difference");
         match self.lease_advice(history, references, &differences, names) {
             Ok(advice) => notes.extend(advice),
-            Err(reason) => return (tally.finish_undecided(reason), EventAttribution::default()),
+            Err(reason) => return StateComparison::undecided(tally.finish_undecided(reason)),
         }
         let attribution = tally_differences(&mut tally, differences, &diverted);
         let mut examination = tally.finish(summary);
         notes.extend(list_note("compared as times", &timed));
         notes.extend(list_note("ignored", &ignored));
         examination.finding.observed.extend(notes);
-        (examination, attribution)
+        StateComparison { examination, attribution, wrong_tables }
     }
 }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use super::{EventAttribution, StateSpec};
+use super::{EventAttribution, StateComparison, StateSpec};
 use crate::checks::{Examination, FindingResult};
 use crate::evidence::History;
 use crate::names::setting_names::SettingNames;
@@ -126,11 +126,12 @@ impl StateSpec {
 
     /// Whether any rule for questions applies to a run, which its references follow.
     pub(crate) fn may_ask(&self, histories: [&History; 3]) -> bool {
+        let wrong_tables = self.compare_tables(histories, true, SettingNames::KEYS).wrong_tables;
         self.learned.batching.depends_on_batches()
             || !self.learned.conflicts.is_empty()
             || !self.attempt_questions(histories).is_empty()
             || !self.doubts(histories).is_empty()
-            || self.unfinished_work_questions(histories, &BTreeSet::new()).is_some()
+            || self.unfinished_work_questions(&wrong_tables, histories, &BTreeSet::new()).is_some()
     }
 
     /// Asks only if the questions cover every difference.
@@ -142,8 +143,8 @@ impl StateSpec {
         names: SettingNames,
     ) -> (Examination, EventAttribution) {
         let histories = [history, references[0], references[1]];
-        let compare = |spec: &Self| spec.compare_tables(history, references, is_ordered, names);
-        let (examination, mut attribution) = compare(self);
+        let compare = |spec: &Self| spec.compare_tables(histories, is_ordered, names);
+        let StateComparison { examination, mut attribution, mut wrong_tables } = compare(self);
         attribution.assumed_questions =
             &self.learned.batching.questions() | &self.learned.conflicts;
         if examination.finding.result == FindingResult::Holds {
@@ -154,13 +155,15 @@ impl StateSpec {
         let mut result = examination.finding.result;
         if !questions.is_empty() {
             let answered = compare(&self.with_answers(&questions));
-            result = answered.0.finding.result;
+            result = answered.examination.finding.result;
             if result == FindingResult::Indeterminate {
-                return answered;
+                return (answered.examination, answered.attribution);
             }
+            wrong_tables = answered.wrong_tables;
         }
         if result == FindingResult::Violated {
-            questions = self.unfinished_work_questions(histories, &questions).unwrap_or_default();
+            let unfinished = self.unfinished_work_questions(&wrong_tables, histories, &questions);
+            questions = unfinished.unwrap_or_default();
         }
         if questions.is_empty() {
             return (examination, attribution);

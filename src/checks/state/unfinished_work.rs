@@ -4,52 +4,40 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::StateSpec;
 use super::attempts::has_fault;
 use super::changes::RowChange;
-use super::diff::{Difference, rows};
+use super::diff::rows;
 use super::questions::Question;
+use super::{StateSpec, WrongTable};
 use crate::completion::limits::{BRIEF_REST, DEFAULT_SETTLE, PAUSE_PERCENT};
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind, events_in};
 use crate::evidence::event::{CommittedWrite, Event, SettleStep};
 
-/// The versions of a judged table, and its differences.
-type WrongTable = ([Table; 3], Vec<Difference>);
-
 impl StateSpec {
-    /// Takes a run and its two references. The result includes the other questions about
-    /// `attempts`, and is `None` if any difference remains.
+    /// Takes the tables that are `wrong` with the answers to `attempts`, and a run with its two
+    /// references. The result includes those questions, and is `None` if any difference remains.
     pub(super) fn unfinished_work_questions(
         &self,
+        wrong: &[WrongTable],
         histories: [&History; 3],
         attempts: &BTreeSet<Question>,
     ) -> Option<BTreeSet<Question>> {
         if self.withheld.is_some() {
             return None;
         }
-        let wrong = self.with_answers(attempts).wrong_tables(histories);
         let mut questions = attempts.clone();
-        if let Some(label) = self.undeclared_dlq(&wrong, histories) {
+        if let Some(label) = self.undeclared_dlq(wrong, histories) {
             questions.remove(&Question::AttemptLog(label.clone()));
             questions.insert(Question::DeadLetterTable(label));
             return Some(questions);
         }
-        for (versions, _) in &wrong {
+        for (versions, _) in wrong {
             let settle_time = self.unawaited_delay(versions, histories)? * PAUSE_PERCENT / 100;
             let table = versions[0].label();
             questions.insert(Question::LateWrites { table, settle_s: settle_time.as_secs() });
         }
         (!wrong.is_empty()).then_some(questions)
-    }
-
-    fn wrong_tables(&self, histories: [&History; 3]) -> Vec<WrongTable> {
-        let judged = self.written_tables(histories).into_iter().filter(|one| self.judges(&one[1]));
-        let wrong = judged.filter_map(|versions| {
-            let differences = self.witnessed_comparison(&versions, histories).differences.ok()?;
-            (!differences.is_empty()).then_some((versions, differences))
-        });
-        wrong.collect()
     }
 
     /// The table that has a row for every lost event, but none for them without faults.
