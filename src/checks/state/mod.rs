@@ -21,6 +21,7 @@ pub(crate) mod footprints;
 pub(crate) mod ignored;
 mod incomparable;
 mod kinds;
+mod late_effects;
 #[cfg(test)]
 mod message_tests;
 mod metadata;

@@ -1,0 +1,326 @@
+//! Finds the effects without an event id for which a run may have ended too soon: rows, messages
+//! and HTTP calls. The evidence is their timing in the other runs.
+
+use std::time::Duration;
+
+use super::attempts::has_fault;
+use super::questions::Question;
+use super::{StateSpec, WrongTable, footprints};
+use crate::completion::limits::{BRIEF_REST, DEFAULT_SETTLE, PAUSE_PERCENT};
+use crate::evidence::History;
+use crate::evidence::event::table::{Table, TableKind, events_in};
+use crate::evidence::event::{CommittedWrite, Event, SettleStep};
+use crate::names::interaction::{Interaction, Operation};
+
+/// Reads when a run wrote a table. `None` if those writes cannot count as late.
+type WriteTimes = fn(&History, &Table) -> Option<Vec<u64>>;
+
+impl StateSpec {
+    /// Takes a run and its two references. `None` unless late effects can explain every table.
+    pub(super) fn late_effect_questions(
+        &self,
+        wrong: &[WrongTable],
+        histories: [&History; 3],
+    ) -> Option<Vec<Question>> {
+        let mut questions = Vec::new();
+        for (versions, _) in wrong {
+            if let Some(delay) = self.unawaited_delay(versions, histories, effect_times) {
+                let settle_s = (delay * PAUSE_PERCENT / 100).as_secs();
+                questions.push(Question::LateWrites { table: versions[0].label(), settle_s });
+            } else {
+                // An outbox gets its rows at once, but differs until the late relay marks them.
+                self.unawaited_delay(versions, histories, mark_times)?;
+            }
+        }
+        (!questions.is_empty()).then_some(questions)
+    }
+
+    /// The delay or period of a table's writes, if the run with the fewest ended sooner.
+    fn unawaited_delay(
+        &self,
+        versions: &[Table; 3],
+        histories: [&History; 3],
+        write_times: WriteTimes,
+    ) -> Option<Duration> {
+        let [run, first, second] = [0, 1, 2].map(|index: usize| {
+            let writes_us = write_times(histories[index], &versions[index])?;
+            Timing::of(histories[index], writes_us)
+        });
+        let timings = [run?, first?, second?];
+        let [run, references @ ..] = &timings;
+        let [actual, expected] = [versions[0].writes, versions[1].writes];
+        // A probe counts only its rows.
+        let may_lack_writes = actual != expected || versions[0].kind == TableKind::Probe;
+        // A handler that skips the first events also begins late, but writes right after its input.
+        let may_be_deferred = expected == 0 || references.iter().any(Timing::has_deferred_write);
+        if !may_lack_writes || !may_be_deferred {
+            return None;
+        }
+        let behind = if actual <= expected { run } else { &references[0] };
+        // Writes of unknown time may have been prompt, and a fault may have lost the others.
+        let may_be_prompt = actual > 0 && run.writes_us.is_empty() && has_fault(histories[0]);
+        let delay = timings.iter().filter_map(Timing::first_delay).min();
+        let missed_delay = delay.filter(|delay| behind.final_wait < *delay && !may_be_prompt);
+        let period = references.iter().filter_map(Timing::period).min();
+        let missed_period = period.filter(|period| behind.final_rest < *period);
+        let settle_time =
+            self.settle_s.map_or(DEFAULT_SETTLE, |seconds| Duration::from_secs(seconds.into()));
+        missed_delay.max(missed_period).filter(|missed| *missed > settle_time)
+    }
+}
+
+/// `None` if an effect has an event id, from which a serial run can learn the delay.
+fn effect_times(history: &History, table: &Table) -> Option<Vec<u64>> {
+    let label = table.label();
+    let mut times_us = Vec::new();
+    let mut has_ids = false;
+    for record in history.records() {
+        match (table.kind, &record.event) {
+            (TableKind::Database, Event::Committed(write))
+                if !commands(write, &label).is_empty() =>
+            {
+                has_ids |= !write.event.is_empty();
+                times_us.push(write.committed_us);
+            }
+            (TableKind::Http, Event::HttpCall(call))
+                if call.is_effect && call.endpoint == table.name =>
+            {
+                has_ids |= !call.events.is_empty();
+                times_us.push(record.at_us);
+            }
+            (TableKind::Output, Event::Interacted(seen))
+                if seen.requests > 0 && publishes_to(&seen.interaction, table) =>
+            {
+                has_ids |= seen.has_ids;
+                times_us.extend_from_slice(&seen.first_times_us);
+                times_us.push(seen.last_us);
+            }
+            _ => {}
+        }
+    }
+    if times_us.is_empty() {
+        has_ids = !events_in([table].into_iter()).is_empty();
+        times_us = footprint_times(history, &label);
+    }
+    (!has_ids).then_some(times_us)
+}
+
+/// For a table that no request names, such as a probe: the earliest that each step of a serial run
+/// can have finished its writes.
+fn footprint_times(history: &History, label: &str) -> Vec<u64> {
+    let inputs_us = input_times(history);
+    let steps = footprints::of(history);
+    let with_writes = steps.filter(|step| step.tables.iter().any(|table| table.label == label));
+    let times_us = with_writes.filter_map(|step| {
+        let input_us = inputs_us.iter().find(|input_us| **input_us >= step.began_us)?;
+        Some(step.ended_us.min(input_us.saturating_add(step.longest_pause_us)))
+    });
+    times_us.collect()
+}
+
+/// When rows were updated or deleted.
+fn mark_times(history: &History, table: &Table) -> Option<Vec<u64>> {
+    let label = table.label();
+    let times_us = history.events().filter_map(|event| {
+        let Event::Committed(write) = event else { return None };
+        let is_mark = commands(write, &label).iter().any(|command| *command != "INSERT");
+        is_mark.then_some(write.committed_us)
+    });
+    (table.kind == TableKind::Database).then(|| times_us.collect())
+}
+
+fn input_times(history: &History) -> Vec<u64> {
+    let is_input = |event: &Event| matches!(event, Event::Delivered { .. } | Event::RequestSent(_));
+    let inputs = history.records().iter().filter(|record| is_input(&record.event));
+    inputs.map(|record| record.at_us).collect()
+}
+
+/// The commands with which a transaction changed a table.
+fn commands<'a>(write: &'a CommittedWrite, label: &str) -> Vec<&'a str> {
+    let changes = write.changes.iter().filter_map(|change| change.split_once(' '));
+    changes.filter(|(_, name)| *name == label).map(|(command, _)| command).collect()
+}
+
+/// An interaction lacks the Pulsar namespace that an output may have.
+fn publishes_to(request: &Interaction, output: &Table) -> bool {
+    let mut topics = output.aliases.iter().filter_map(|topic| topic.rsplit('/').next());
+    request.operation == Operation::Publish && topics.any(|topic| topic == request.object)
+}
+
+/// When a service got its messages and requests, and when it wrote one table.
+struct Timing {
+    inputs_us: Vec<u64>,
+    /// In ascending order.
+    writes_us: Vec<u64>,
+    /// From the last input until the service counted as finished.
+    final_wait: Duration,
+    /// The part of that after the last write, fault and restart. Each can leave work for a timer.
+    final_rest: Duration,
+}
+
+impl Timing {
+    /// `None` if a time is unknown.
+    fn of(history: &History, mut writes_us: Vec<u64>) -> Option<Self> {
+        writes_us.sort_unstable();
+        let inputs_us = input_times(history);
+        let mut active_us = writes_us.last().copied().unwrap_or(0);
+        for record in history.records() {
+            match &record.event {
+                Event::Intercepted { .. } | Event::Fault(_) | Event::WorkerStarted { .. } => {
+                    active_us = active_us.max(record.at_us);
+                }
+                Event::Settle { step: SettleStep::Expected, .. } => {
+                    let final_wait = elapsed(*inputs_us.last()?, record.at_us);
+                    let final_rest = final_wait.min(elapsed(active_us, record.at_us));
+                    return Some(Self { inputs_us, writes_us, final_wait, final_rest });
+                }
+                _ => {}
+            }
+        }
+        None
+    }
+
+    fn first_delay(&self) -> Option<Duration> {
+        Some(elapsed(*self.inputs_us.first()?, *self.writes_us.first()?))
+    }
+
+    /// The shortest interval between groups of writes, if it recurs. A timer's first write can
+    /// follow an input at once, so its delay does not show the period.
+    fn period(&self) -> Option<Duration> {
+        let groups = self.writes_us.chunk_by(|left, right| elapsed(*left, *right) <= BRIEF_REST);
+        let starts_us = Vec::from_iter(groups.map(|group| group[0]));
+        let intervals = starts_us.windows(2).map(|pair| elapsed(pair[0], pair[1]));
+        let shortest = intervals.clone().min()?;
+        let similar = intervals.filter(|interval| *interval <= shortest + BRIEF_REST);
+        (similar.count() > 1).then_some(shortest)
+    }
+
+    /// A request is recorded with its response, and so just after its own writes.
+    fn has_deferred_write(&self) -> bool {
+        self.writes_us.iter().any(|write_us| {
+            let mut gaps_us = self.inputs_us.iter().map(|input_us| input_us.abs_diff(*write_us));
+            gaps_us.all(|gap_us| Duration::from_micros(gap_us) > BRIEF_REST)
+        })
+    }
+}
+
+fn elapsed(from_us: u64, to_us: u64) -> Duration {
+    Duration::from_micros(to_us.saturating_sub(from_us))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::super::tests::table;
+    use super::super::unfinished_work::tests::ask;
+    use super::*;
+    use crate::evidence::event::table::TableKind::{Database, Http, Output, Probe};
+
+    const SECOND_US: u64 = 1_000_000;
+
+    /// A record, with its time in seconds.
+    type Timed = (u64, Value);
+
+    fn delivery(at_s: u64) -> Timed {
+        let process = json!({"worker": "consumer", "incarnation": 1});
+        (at_s, json!({"delivered": {"event": "e-1", "process": process}}))
+    }
+
+    fn commit(at_s: u64, event: &str, change: &str) -> Timed {
+        let write = json!({"event": event, "committed_us": at_s * SECOND_US, "changes": [change]});
+        (at_s, json!({"committed": write}))
+    }
+
+    fn effect(kind: TableKind, at_s: u64) -> Timed {
+        let at_us = at_s * SECOND_US;
+        let event = match kind {
+            Database => return commit(at_s, "", "INSERT out"),
+            Http => json!({"http_call": {
+                "endpoint": "out", "method": "POST", "events": [], "is_write": true,
+                "status": 200, "is_effect": true,
+            }}),
+            Output => json!({"interacted": {
+                "interaction": {
+                    "worker": "consumer", "dependency": "broker", "operation": "publish",
+                    "object": "out",
+                },
+                "requests": 1, "has_ids": false, "requests_by_event": {},
+                "first_times_us": [at_us], "last_us": at_us,
+            }}),
+            _ => json!({"footprint": {
+                "event": "e-1", "began_us": 0, "ended_us": at_us, "longest_pause_us": at_us,
+                "tables": [{"label": "out", "kind": kind, "writes": 1}],
+            }}),
+        };
+        (at_s, event)
+    }
+
+    /// One delivery at the start, and a row without an id for each of `writes_s`.
+    fn run(kind: TableKind, writes_s: &[u64], end_s: u64, others: &[Timed]) -> History {
+        let rows = Vec::from_iter((0..writes_s.len()).map(|index| format!("key=k{index} n=5")));
+        let aliases = vec![String::from("public/default/out")];
+        let out = Table { kind, aliases, ..table("out", &rows.join(" ,")) };
+        let unit = json!({"unit": {"version": 1, "unit": "", "run": "", "seed": 0}});
+        let mut records = vec![(0, unit), delivery(0)];
+        records.extend(writes_s.iter().map(|at_s| effect(kind, *at_s)));
+        records.extend_from_slice(others);
+        records.sort_by_key(|(at_s, _)| *at_s);
+        records.extend([table("inbox", "o=e-1"), out].map(|one| (end_s, json!({"table": one}))));
+        for step in ["expected", "final_reads"] {
+            records.push((end_s, json!({"settle": {"step": step, "done": true, "detail": ""}})));
+        }
+        let seal = json!({"sealed": {"records": records.len()}});
+        records.push((end_s, seal));
+        let mut text = String::new();
+        for (seq, (at_s, event)) in records.into_iter().enumerate() {
+            let record = json!({"seq": seq, "at_us": at_s * SECOND_US, "event": event});
+            text += &format!("{record}\n");
+        }
+        History::parse(&text).expect("a history")
+    }
+
+    fn asked() -> [Question; 1] {
+        [Question::LateWrites { table: String::from("out"), settle_s: 15 }]
+    }
+
+    #[test]
+    fn a_late_effect_is_a_question_only_if_a_run_ended_too_soon_for_it() {
+        for kind in [Database, Output, Http, Probe] {
+            let late = run(kind, &[10], 16, &[]);
+            let short = run(kind, &[], 6, &[]);
+            assert_eq!(ask(&short, &late), asked(), "{kind:?}");
+            assert!(ask(&run(kind, &[], 15, &[]), &late).is_empty(), "{kind:?}");
+            assert!(ask(&short, &run(kind, &[2], 8, &[])).is_empty(), "{kind:?}");
+        }
+        assert_eq!(ask(&run(Database, &[10], 16, &[]), &run(Database, &[], 6, &[])), asked());
+    }
+
+    #[test]
+    fn a_prompt_service_fails_even_if_its_inputs_are_far_apart() {
+        for kind in [Database, Output, Http, Probe] {
+            let serial = run(kind, &[10, 20, 30], 31, &[10, 20, 30].map(delivery));
+            assert!(ask(&run(kind, &[], 6, &[]), &serial).is_empty(), "{kind:?}");
+            assert!(ask(&run(kind, &[0; 4], 6, &[]), &serial).is_empty(), "{kind:?}");
+        }
+    }
+
+    #[test]
+    fn a_relay_with_a_long_period_explains_its_outbox_but_no_other_table() {
+        let relay = |polls_s: &[u64], end_s: u64, payments: &str| {
+            let pending = if polls_s.len() < 3 { "o=e-1" } else { "" };
+            let outbox = Table { writes: 3 + polls_s.len() as u64, ..table("outbox", pending) };
+            let tables = [outbox, table("payments", payments)];
+            let mut records = vec![commit(0, "e-1", "INSERT outbox")];
+            records.extend(polls_s.iter().map(|at_s| commit(*at_s, "e-1", "DELETE outbox")));
+            records.extend(tables.map(|one| (end_s, json!({"table": one}))));
+            run(Output, polls_s, end_s, &records)
+        };
+        let serial = relay(&[2, 12, 22], 28, "o=e-1");
+        let short = relay(&[2], 8, "o=e-1");
+        assert_eq!(ask(&short, &serial), asked());
+        assert!(ask(&relay(&[2], 17, "o=e-1"), &serial).is_empty());
+        assert!(ask(&relay(&[2], 8, ""), &serial).is_empty());
+        assert!(ask(&short, &relay(&[2, 12, 30], 36, "o=e-1")).is_empty());
+    }
+}
