@@ -34,6 +34,13 @@ impl Unit {
         self.state_check().map_or(&[], |spec| &spec.overlaps)
     }
 
+    /// Whether a run of one is a run of the other. Only the judge reads the required overlaps.
+    pub(crate) fn runs_like(&self, other: &Self) -> bool {
+        let mut unit = self.clone();
+        unit.update_state_check(|spec| spec.overlaps = other.required_overlaps().to_vec());
+        unit == *other
+    }
+
     fn has_same_service(&self, other: &Self) -> bool {
         let is_run_by_other = |wanted: &ProgramSpec| {
             other

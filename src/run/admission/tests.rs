@@ -65,3 +65,13 @@ fn an_added_unit_does_not_block_the_run_that_it_waits_for() {
     assert!(admission.admit(&reference, 0, out.path()).now_or_never().is_some());
     assert!(wait.now_or_never().is_some());
 }
+
+#[test]
+fn a_head_start_counts_for_a_unit_that_has_only_gained_overlaps() {
+    let (_out, [forecast, ..]) = references();
+    let mut planned = forecast.clone();
+    planned.update_state_check(|spec| spec.overlaps.push(String::from("overlap")));
+    assert!(forecast != planned && forecast.runs_like(&planned));
+    planned.update_state_check(|spec| spec.references.push(String::from("reference")));
+    assert!(!forecast.runs_like(&planned));
+}

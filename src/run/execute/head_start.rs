@@ -110,7 +110,7 @@ pub(super) async fn claim(
 ) -> Option<Recorded> {
     let mut attempt = shared.head_starts.unclaimed.lock().remove(&unit.id);
     let is_confirmed = shared.references.wait_for_confirmation(unit).await;
-    if let Some(void) = attempt.take_if(|attempt| !is_confirmed || attempt.unit != *unit) {
+    if let Some(void) = attempt.take_if(|attempt| !is_confirmed || !attempt.unit.runs_like(unit)) {
         void.discard(shared).await;
     }
     if !is_confirmed {
