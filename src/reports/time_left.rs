@@ -1,7 +1,7 @@
 //! Estimates the rest of a run. Each unit has a planned duration, and the units that have ended
 //! show how those relate to real times on this machine.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::long_runs::format_clock;
@@ -22,9 +22,8 @@ const UNPLANNED_UNITS: f64 = 0.25;
 pub(crate) struct TimeLeft {
     planned_ms: BTreeMap<String, u64>,
     running_since_ms: BTreeMap<String, u64>,
-    took_ms: BTreeMap<String, u64>,
-    /// In the order of their ends.
-    ended_units: Vec<String>,
+    /// In the order in which the units ended.
+    took_ms: Vec<(String, u64)>,
     last_logged: Duration,
 }
 
@@ -42,8 +41,7 @@ impl TimeLeft {
             }
             ProgressEvent::UnitEnded { unit, took_ms, .. } => {
                 self.running_since_ms.remove(unit);
-                self.took_ms.insert(unit.clone(), *took_ms);
-                self.ended_units.push(unit.clone());
+                self.took_ms.push((unit.clone(), *took_ms));
             }
             _ => {}
         }
@@ -56,12 +54,13 @@ impl TimeLeft {
         let planned_ms = |unit: &String| {
             self.planned_ms.get(unit).copied().unwrap_or(0).max(MIN_PLANNED_MS) as f64
         };
-        let recent = &self.ended_units[self.ended_units.len().saturating_sub(RECENT_UNITS)..];
-        let spent_ms = recent.iter().map(|unit| self.took_ms[unit]).sum::<u64>() as f64;
-        let pace = spent_ms / recent.iter().map(planned_ms).sum::<f64>();
+        let recent = &self.took_ms[self.took_ms.len().saturating_sub(RECENT_UNITS)..];
+        let spent_ms = recent.iter().map(|(_, took_ms)| took_ms).sum::<u64>() as f64;
+        let pace = spent_ms / recent.iter().map(|(unit, _)| planned_ms(unit)).sum::<f64>();
+        let ended = BTreeSet::from_iter(self.took_ms.iter().map(|(unit, _)| unit));
         let mut work_ms: f64 = 0.0;
         let mut longest_ms: f64 = 0.0;
-        for unit in self.planned_ms.keys().filter(|unit| !self.took_ms.contains_key(*unit)) {
+        for unit in self.planned_ms.keys().filter(|unit| !ended.contains(unit)) {
             let start_ms = self.running_since_ms.get(unit);
             let age_ms = start_ms.map_or(0.0, |start_ms| now.as_millis() as f64 - *start_ms as f64);
             // A unit that is overdue is likely to go on for a while.
