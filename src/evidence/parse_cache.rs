@@ -13,8 +13,8 @@ use super::limits::checked_file_size;
 use super::store::is_compressed;
 
 const MAX_FILE_BYTES: u64 = 512 * 1024;
-/// Enough for a run of `try`.
-const MAX_TOTAL_BYTES: usize = 8 * 1024 * 1024;
+/// Enough for the fault-free runs of `try`. A parsed history is several times larger than its file.
+const MAX_TOTAL_BYTES: usize = 3 * 1024 * 1024;
 
 /// The most recently used entry comes first.
 pub(super) struct ParseCache(Mutex<VecDeque<Entry>>);
