@@ -69,29 +69,29 @@ impl StateSpec {
     }
 }
 
-/// `None` if an effect has an event id, from which a serial run can learn the delay.
+/// `None` if a row has an event id, from which a serial run can learn the delay. The requests do
+/// not show that, because the proxy can also name the event of one that has no id.
 fn effect_times(history: &History, table: &Table) -> Option<Vec<u64>> {
+    if !events_in([table].into_iter()).is_empty() {
+        return None;
+    }
     let label = table.label();
     let mut times_us = Vec::new();
-    let mut has_ids = false;
     for record in history.records() {
         match (table.kind, &record.event) {
             (TableKind::Database, Event::Committed(write))
                 if !commands(write, &label).is_empty() =>
             {
-                has_ids |= !write.event.is_empty();
                 times_us.push(write.committed_us);
             }
             (TableKind::Http, Event::HttpCall(call))
                 if call.is_effect && call.endpoint == table.name =>
             {
-                has_ids |= !call.events.is_empty();
                 times_us.push(record.at_us);
             }
             (TableKind::Output, Event::Interacted(seen))
                 if seen.requests > 0 && publishes_to(&seen.interaction, table) =>
             {
-                has_ids |= seen.has_ids;
                 times_us.extend_from_slice(&seen.first_times_us);
                 times_us.push(seen.last_us);
             }
@@ -99,10 +99,9 @@ fn effect_times(history: &History, table: &Table) -> Option<Vec<u64>> {
         }
     }
     if times_us.is_empty() {
-        has_ids = !events_in([table].into_iter()).is_empty();
         times_us = footprint_times(history, &label);
     }
-    (!has_ids).then_some(times_us)
+    Some(times_us)
 }
 
 /// For a table that no request names, such as a probe: the earliest that each step of a serial run
@@ -245,7 +244,7 @@ mod tests {
                     "worker": "consumer", "dependency": "broker", "operation": "publish",
                     "object": "out",
                 },
-                "requests": 1, "has_ids": false, "requests_by_event": {},
+                "requests": 1, "has_ids": true, "requests_by_event": {"e-1": 1},
                 "first_times_us": [at_us], "last_us": at_us,
             }}),
             _ => json!({"footprint": {
