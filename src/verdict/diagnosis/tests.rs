@@ -319,6 +319,7 @@ fn a_stall_names_its_first_event_and_the_last_error() {
         ("a evicted", Some(StopsAfterRebalance)),
         ("a evicted, a deliver 2", None),
         ("a killed, a evicted", None),
+        ("a end, a killed, a evicted", None),
     ] {
         let history = history(&format!("a deliver 123, a ack 1, {items}"));
         let trace = Trace::new(&history, &WORKERS, &faults());

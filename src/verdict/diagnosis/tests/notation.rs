@@ -98,6 +98,7 @@ fn contents(words: &[&str], event: &str, at_us: u64) -> Vec<Value> {
         "killed" => exited(json!({"signal": 9})),
         "crash" => exited(json!({"code": 1})),
         "evicted" => json!({"evicted": {"group": "work", "members": 1}}),
+        "end" => json!({"settle": {"step": "expected", "done": false, "detail": ""}}),
         "exit" => exited(json!({"code": 0})),
         "new-group" => fault(json!({"withheld": {"piece": "", "proof": "", "absent": true}})),
         _ => fault(json!({"frame_struck": {"process": process, "bytes": 1,
