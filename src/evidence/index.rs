@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use super::History;
-use super::event::{Event, Record};
+use super::event::{Event, Record, SettleStep};
 
 #[derive(Debug, Default)]
 pub(super) struct Index {
@@ -73,6 +73,10 @@ pub(super) fn is_per_event(kind: &str) -> bool {
     )
 }
 
+fn ends_work(record: &Record) -> bool {
+    matches!(record.event, Event::Settle { step: SettleStep::Expected, .. })
+}
+
 impl History {
     /// The records that do not belong to one event, in order.
     pub(crate) fn global_records(&self) -> impl DoubleEndedIterator<Item = &Record> {
@@ -83,6 +87,16 @@ impl History {
 
     pub(crate) fn global_events(&self) -> impl DoubleEndedIterator<Item = &Event> {
         self.global_records().map(|record| &record.event)
+    }
+
+    /// When the runner stopped waiting for the subject. Later records belong to the clean-up.
+    pub(crate) fn end_of_work_us(&self) -> Option<u64> {
+        self.global_records().find(|record| ends_work(record)).map(|record| record.at_us)
+    }
+
+    /// The global records before the clean-up.
+    pub(crate) fn records_during_work(&self) -> impl Iterator<Item = &Record> {
+        self.global_records().take_while(|record| !ends_work(record))
     }
 
     /// The destinations whose consumers track their own position.

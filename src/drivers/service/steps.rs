@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::evidence::History;
+use crate::evidence::event::Event;
 use crate::evidence::event::interaction::ObservedInteraction;
-use crate::evidence::event::{Event, SettleStep};
 use crate::names::event_id::ordinal_of;
 use crate::names::interaction::{Dependency, Interaction, Operation, tcp};
 
@@ -67,9 +67,7 @@ pub(super) fn interactions(history: &History) -> impl Iterator<Item = &ObservedI
 
 /// The interactions between the start-up of their process and the end of the work.
 pub(super) fn during_work(history: &History) -> Vec<&ObservedInteraction> {
-    let is_end = |event: &Event| matches!(event, Event::Settle { step: SettleStep::Expected, .. });
-    let end = history.records().iter().find(|record| is_end(&record.event));
-    let end_us = end.map_or(u64::MAX, |record| record.at_us);
+    let end_us = history.end_of_work_us().unwrap_or(u64::MAX);
     let is_work = |observed: &&ObservedInteraction| {
         observed.first_times_us.first().is_some_and(|first_us| *first_us < end_us)
     };

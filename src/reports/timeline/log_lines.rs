@@ -9,7 +9,7 @@ use std::path::Path;
 use crate::checks::format_count;
 use crate::evidence::History;
 use crate::evidence::event::trace::PrintedOutput;
-use crate::evidence::event::{Event, Process, SettleStep};
+use crate::evidence::event::{Event, Process};
 use crate::evidence::secrets::{redact, without_colours};
 use crate::names::event_id::{decode_event_id, ordinal_of};
 use crate::names::serialized_name;
@@ -36,14 +36,12 @@ pub(super) struct LogLine<'a> {
 /// The lines from before the clean-up, in the order of their times.
 pub(super) fn read<'a>(dir: &Path, folder: &str, history: &'a History) -> Vec<LogLine<'a>> {
     let mut lines = Vec::new();
-    let mut clean_up_us = u64::MAX;
+    let clean_up_us = history.end_of_work_us().unwrap_or(u64::MAX);
     for record in history.global_records() {
-        match &record.event {
-            Event::Settle { step: SettleStep::Expected, .. } => clean_up_us = record.at_us,
-            Event::Printed(output) if lines.len() < MAX_LINES => {
-                lines.extend(read_file(dir, folder, output).unwrap_or_default());
-            }
-            _ => {}
+        if let Event::Printed(output) = &record.event
+            && lines.len() < MAX_LINES
+        {
+            lines.extend(read_file(dir, folder, output).unwrap_or_default());
         }
     }
     lines.retain(|line| line.at_us < clean_up_us);

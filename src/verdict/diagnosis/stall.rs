@@ -6,7 +6,7 @@ use super::cause::{CauseKind, LikelyCause};
 use super::step::{ErrorKind, Step};
 use super::trace::Trace;
 use crate::checks::{AlwaysOn, Finding, FindingResult};
-use crate::evidence::event::{Event, Process, SettleStep};
+use crate::evidence::event::{Event, Process};
 use crate::names::interaction::Operation;
 
 const ERROR_WORDS: [&str; 6] = ["error", "exception", "fail", "fatal", "panic", "refused"];
@@ -118,8 +118,7 @@ fn endless_retry(trace: &Trace<'_>, event: &str) -> Option<LikelyCause> {
 /// A consumer that still runs had fetched before it was removed from its group, but not since.
 fn stops_after_rebalance(trace: &Trace<'_>, event: &str) -> Option<LikelyCause> {
     // The clean-up also evicts a consumer, if it had to kill it.
-    let is_end = |event: &Event| matches!(event, Event::Settle { step: SettleStep::Expected, .. });
-    let records = trace.history.records().iter().take_while(|record| !is_end(&record.event));
+    let records = trace.history.records_during_work();
     let eviction = records.filter(|record| matches!(record.event, Event::Evicted { .. })).last()?;
     let deliveries = trace.all_steps().filter(|step| step.is(Operation::Deliver));
     let last = deliveries.max_by_key(|step| step.first_us)?;

@@ -13,9 +13,7 @@ use crate::checks::state::footprints;
 use crate::evidence::History;
 use crate::evidence::event::http::HttpCall;
 use crate::evidence::event::trace::{TracedAction, describe_error_code};
-use crate::evidence::event::{
-    CommittedWrite, Event, Exit, PlannedEvent, Process, Record, SettleStep,
-};
+use crate::evidence::event::{CommittedWrite, Event, Exit, PlannedEvent, Process, Record};
 use crate::names::LogCoordinates;
 use crate::names::interaction::Operation;
 use crate::spec::FaultSpec;
@@ -235,17 +233,11 @@ fn allows_cumulative_acks(event: &Event) -> bool {
 }
 
 fn early_exits(history: &History) -> BTreeMap<&Process, Exit> {
-    let mut exits = BTreeMap::new();
-    for record in history.global_records() {
-        match &record.event {
-            Event::Settle { step: SettleStep::Expected, .. } => break,
-            Event::WorkerExited { process, exit, .. } => {
-                exits.insert(process, *exit);
-            }
-            _ => {}
-        }
-    }
-    exits
+    let exits = history.records_during_work().filter_map(|record| match &record.event {
+        Event::WorkerExited { process, exit, .. } => Some((process, *exit)),
+        _ => None,
+    });
+    exits.collect()
 }
 
 /// The step for something that the proxy saw.
