@@ -126,12 +126,15 @@ impl StateSpec {
 
     /// Whether any rule for questions applies to a run, which its references follow.
     pub(crate) fn may_ask(&self, histories: [&History; 3]) -> bool {
-        let wrong_tables = self.compare_tables(histories, true, SettingNames::KEYS).wrong_tables;
+        let has_unfinished_work = || {
+            let wrong = self.compare_tables(histories, true, SettingNames::KEYS).wrong_tables;
+            self.unfinished_work_questions(&wrong, histories, &BTreeSet::new()).is_some()
+        };
         self.learned.batching.depends_on_batches()
             || !self.learned.conflicts.is_empty()
             || !self.attempt_questions(histories).is_empty()
             || !self.doubts(histories).is_empty()
-            || self.unfinished_work_questions(&wrong_tables, histories, &BTreeSet::new()).is_some()
+            || has_unfinished_work()
     }
 
     /// Asks only if the questions cover every difference.
