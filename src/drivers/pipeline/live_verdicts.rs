@@ -220,9 +220,11 @@ fn finding_of(cell: &CellReport) -> Option<String> {
     }
 }
 
-/// The cell of the new version's first stage only stands in until its scenarios are planned.
+/// The cell of the new version's first stage only stands in until its scenarios are planned. Like
+/// its repetition, it has no verdict before it is compared with the old version.
 fn is_shown(cell: &Cell) -> bool {
-    let stands_in = cell.name() == FAULT_FREE && cell.subject == cell.baseline;
+    let stands_in = cell.name() == FAULT_FREE
+        && (cell.subject == cell.baseline || cell.trial() == Trial::NewAgain);
     cell.unsupported.is_none() && !stands_in
 }
 
