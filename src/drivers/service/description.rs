@@ -53,6 +53,11 @@ pub(crate) struct Service {
 }
 
 impl Service {
+    /// Whether the poison message is to show the name of the DLQ.
+    pub(super) fn seeks_dlq(&self) -> bool {
+        self.consumer.dlq.is_none() && self.consumer.poison.is_some()
+    }
+
     /// The service processes every event, and its final state is compared with a fault-free run.
     pub(crate) fn base_scenario(&self, id: &str) -> Scenario {
         let destination = self.destination();

@@ -103,7 +103,7 @@ pub(super) fn cell_of<'a>(plan: &'a Plan, scenario_id: &str) -> Option<&'a Cell>
 fn role_units(test: &ServiceTest, draft: &Plan) -> [Option<Unit>; 2] {
     let ServiceTest { service, selection, .. } = test;
     // The poison message shows the DLQ, which the other scenarios withhold or fill.
-    let seeks_dlq = service.consumer.dlq.is_none() && service.consumer.poison.is_some();
+    let seeks_dlq = service.seeks_dlq();
     let needs_poison = seeks_dlq || selection.may_select(POISON_PREFIX);
     let needs_redrive = !seeks_dlq && selection.may_select(REDRIVE_PREFIX);
     let poison = cell_of(draft, MISSING_DLQ).filter(|_| needs_poison).map(|cell| &cell.baseline);

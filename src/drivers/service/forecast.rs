@@ -14,6 +14,10 @@ use crate::spec::FaultSpec;
 impl ServiceTest {
     /// The control and the selected scenarios that have the workload of the first fault-free runs.
     pub(super) fn forecast(&self, draft: &Plan) -> Vec<Unit> {
+        // The DLQ will change every unit, and these would only delay its discovery.
+        if self.service.seeks_dlq() {
+            return Vec::new();
+        }
         let Some(first_cell) = draft.cells.first() else { return Vec::new() };
         let Some(reference) = draft.unit(&first_cell.baseline) else { return Vec::new() };
         let entries = self.draft_entries().unwrap_or_default();
