@@ -74,6 +74,11 @@ impl FirstFailure {
         self.state().mixed_scenarios = scenarios;
     }
 
+    /// For a failure whose units are replaced.
+    pub(super) fn forget(&self) {
+        self.state().failed_cell = None;
+    }
+
     /// Whether another stage may run. One follows a failed mix, to show the part that matters.
     pub(super) fn allows_stage(&self) -> bool {
         let mut state = self.state();

@@ -233,15 +233,22 @@ impl<'a> Pipeline<'a> {
         let mut known_cells = self.runnable.plan.cells.clone();
         let mut shows_verdicts = self.staging == Staging::ReferencesFirst;
         Some(Box::new(move |status| {
+            // The driver may yet learn a setting that explains a failure. If not, it ends the run.
+            let is_learning = guide.is_some_and(|guide| !guide.has_scenarios());
             let unfinished = match status {
                 StageStatus::Running(unfinished) if guide.is_some() => unfinished,
-                StageStatus::Ended(_) if first_failure.allows_stage() => BTreeSet::new(),
+                StageStatus::Ended(_) if is_learning || first_failure.allows_stage() => {
+                    BTreeSet::new()
+                }
                 StageStatus::Running(_) | StageStatus::Ended(_) => return Ok(None),
             };
             let is_running = !unfinished.is_empty();
             let known = StageProgress { passed_cells: verdicts.passed_cells(), unfinished };
             let stage = extend_plan(out, &record_writer.initial, known)?;
             let Some(stage) = stage else { return Ok(None) };
+            if is_learning && !is_running {
+                first_failure.forget();
+            }
             if let Some(sha256) = stage.plan_sha256 {
                 record_writer.set_plan_sha256(sha256);
             }
