@@ -133,6 +133,7 @@ fn compare_state(
     let may_have_lost = unit.is_burst() || unit.is_scaled() && unit.kind == UnitKind::Subject;
     if may_have_lost
         && spec.learned.testimony.lack.is_none()
+        && comparison.1.attempt_questions.is_empty()
         && comparison.0.finding.result == FindingResult::Indeterminate
     {
         return spec.vanished_events([history, &first, &second]).or(Some(comparison));

@@ -1,15 +1,16 @@
-//! Finds the effects without an event id for which a run may have ended too soon: rows, messages
-//! and HTTP calls. The evidence is their timing in the other runs.
+//! Finds the effects for which a run may have ended too soon: rows, messages and HTTP calls. The
+//! evidence is their timing in the other runs.
 
 use std::time::Duration;
 
 use super::attempts::has_fault;
+use super::diff::rows;
 use super::questions::Question;
-use super::{StateSpec, WrongTable, footprints};
-use crate::completion::limits::{BRIEF_REST, DEFAULT_SETTLE, PAUSE_PERCENT};
+use super::{StateSpec, WrongTable, footprints, recorded_tables};
+use crate::completion::limits::{BRIEF_REST, PAUSE_PERCENT};
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind, events_in};
-use crate::evidence::event::{CommittedWrite, Event, SettleStep};
+use crate::evidence::event::{CommittedWrite, Event};
 use crate::names::interaction::{Interaction, Operation};
 
 /// Reads when a run wrote a table. `None` if those writes cannot count as late.
@@ -35,6 +36,21 @@ impl StateSpec {
         (!questions.is_empty()).then_some(questions)
     }
 
+    /// Whether a serial run only added rows to a table that it read once, without an event id. That
+    /// is how an outbox looks between the first two polls of a slow relay.
+    pub(crate) fn may_await_poll(&self, serial: &History) -> bool {
+        let is_only_added_to = |name: &str| {
+            let mut tables = recorded_tables(serial).filter(|table| table.name == name);
+            tables.any(|table| table.writes > 0 && table.writes == rows(table).len() as u64)
+        };
+        let is_single_poll = |event: &Event| {
+            let Event::Interacted(seen) = event else { return false };
+            let is_read = seen.interaction.operation == Operation::Read && !seen.has_ids;
+            is_read && seen.requests <= 1 && is_only_added_to(&seen.interaction.object)
+        };
+        self.settle_s.is_none() && serial.global_events().any(is_single_poll)
+    }
+
     /// The delay or period of a table's writes, if the run with the fewest ended sooner.
     fn unawaited_delay(
         &self,
@@ -52,7 +68,8 @@ impl StateSpec {
         // A probe counts only its rows.
         let may_lack_writes = actual != expected || versions[0].kind == TableKind::Probe;
         // A handler that skips the first events also begins late, but writes right after its input.
-        let may_be_deferred = expected == 0 || references.iter().any(Timing::has_deferred_write);
+        let fault_free = if has_fault(histories[0]) { &references[..] } else { &timings[..] };
+        let may_be_deferred = expected == 0 || fault_free.iter().any(Timing::has_deferred_write);
         if !may_lack_writes || !may_be_deferred {
             return None;
         }
@@ -63,16 +80,15 @@ impl StateSpec {
         let missed_delay = delay.filter(|delay| behind.final_wait < *delay && !may_be_prompt);
         let period = references.iter().filter_map(Timing::period).min();
         let missed_period = period.filter(|period| behind.final_rest < *period);
-        let settle_time =
-            self.settle_s.map_or(DEFAULT_SETTLE, |seconds| Duration::from_secs(seconds.into()));
-        missed_delay.max(missed_period).filter(|missed| *missed > settle_time)
+        missed_delay.max(missed_period).filter(|missed| *missed > self.settle_time())
     }
 }
 
-/// `None` if a row has an event id, from which a serial run can learn the delay. The requests do
-/// not show that, because the proxy can also name the event of one that has no id.
+/// `None` if the rows name only the events that a fault hit, because a timer would serve any event.
 fn effect_times(history: &History, table: &Table) -> Option<Vec<u64>> {
-    if !events_in([table].into_iter()).is_empty() {
+    let named = events_in([table].into_iter());
+    let affected = history.affected_events();
+    if !named.is_empty() && named.iter().all(|event| affected.contains_key(*event)) {
         return None;
     }
     let label = table.label();
@@ -162,21 +178,18 @@ impl Timing {
     fn of(history: &History, mut writes_us: Vec<u64>) -> Option<Self> {
         writes_us.sort_unstable();
         let inputs_us = input_times(history);
-        let mut active_us = writes_us.last().copied().unwrap_or(0);
-        for record in history.records() {
-            match &record.event {
-                Event::Intercepted { .. } | Event::Fault(_) | Event::WorkerStarted { .. } => {
-                    active_us = active_us.max(record.at_us);
-                }
-                Event::Settle { step: SettleStep::Expected, .. } => {
-                    let final_wait = elapsed(*inputs_us.last()?, record.at_us);
-                    let final_rest = final_wait.min(elapsed(active_us, record.at_us));
-                    return Some(Self { inputs_us, writes_us, final_wait, final_rest });
-                }
-                _ => {}
-            }
-        }
-        None
+        let end_us = history.end_of_work_us()?;
+        let disruptions = history.records().iter().filter(|record| {
+            let is_disruption = matches!(
+                record.event,
+                Event::Intercepted { .. } | Event::Fault(_) | Event::WorkerStarted { .. }
+            );
+            is_disruption && record.at_us <= end_us
+        });
+        let active_us = disruptions.map(|record| record.at_us).chain(writes_us.last().copied());
+        let final_wait = elapsed(*inputs_us.last()?, end_us);
+        let final_rest = final_wait.min(elapsed(active_us.max().unwrap_or(0), end_us));
+        Some(Self { inputs_us, writes_us, final_wait, final_rest })
     }
 
     fn first_delay(&self) -> Option<Duration> {
@@ -296,11 +309,38 @@ mod tests {
     }
 
     #[test]
+    fn a_burst_shows_a_delay_that_further_inputs_hide_in_the_serial_runs() {
+        let serial = run(Http, &[10], 12, &[delivery(10)]);
+        assert_eq!(ask(&run(Http, &[10, 10], 16, &[]), &serial), asked());
+    }
+
+    #[test]
     fn a_prompt_service_fails_even_if_its_inputs_are_far_apart() {
         for kind in [Database, Output, Http, Probe] {
             let serial = run(kind, &[10, 20, 30], 31, &[10, 20, 30].map(delivery));
             assert!(ask(&run(kind, &[], 6, &[]), &serial).is_empty(), "{kind:?}");
             assert!(ask(&run(kind, &[0; 4], 6, &[]), &serial).is_empty(), "{kind:?}");
+        }
+    }
+
+    #[test]
+    fn a_single_read_of_a_table_that_only_grows_may_be_a_slow_poll() {
+        for (object, requests, has_ids, expected) in [
+            ("out", 0, false, true),
+            ("out", 30, false, false),
+            ("out", 1, true, false),
+            ("prices", 0, false, false),
+        ] {
+            let read = json!({"interacted": {
+                "interaction": {
+                    "worker": "consumer", "dependency": "database", "operation": "read",
+                    "object": object,
+                },
+                "requests": requests, "has_ids": has_ids, "requests_by_event": {},
+                "first_times_us": [], "last_us": 0, "start_ups": 1,
+            }});
+            let serial = run(Database, &[0, 1], 8, &[(8, read)]);
+            assert_eq!(StateSpec::default().may_await_poll(&serial), expected, "{object}");
         }
     }
 

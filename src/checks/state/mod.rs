@@ -55,6 +55,7 @@ mod versions;
 pub(crate) mod warnings;
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -72,6 +73,7 @@ use super::caveat::Caveat;
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::final_reads_done;
 use super::{Examination, FindingResult, Named, Rule, Scope};
+use crate::completion::limits::DEFAULT_SETTLE;
 use crate::evidence::History;
 use crate::evidence::event::table::{Purpose, Table, TableKind};
 use crate::evidence::event::{Event, SettleStep};
@@ -287,6 +289,11 @@ impl StateSpec {
             String::from("the final state of a fault-free run"),
             EvidenceSource::Ledger,
         )
+    }
+
+    /// `--settle`, or its default.
+    pub(crate) fn settle_time(&self) -> Duration {
+        self.settle_s.map_or(DEFAULT_SETTLE, |seconds| Duration::from_secs(seconds.into()))
     }
 
     /// The ids of the serial runs, and then that of the burst.

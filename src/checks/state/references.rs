@@ -18,6 +18,16 @@ fn program_problem(history: &History) -> Option<&String> {
 }
 
 impl StateSpec {
+    fn is_effect(&self, table: &Table) -> bool {
+        self.judges(table) && table.kind != TableKind::Dlq
+    }
+
+    /// Whether the user has named this table as an effect, and it has had no write.
+    pub(crate) fn lacks_declared_effect(&self, table: &Table) -> bool {
+        let is_named = table.kind != TableKind::Database || !self.tables.is_empty();
+        self.is_effect(table) && is_named && table.writes == 0
+    }
+
     /// Why a fault-free run cannot serve as a reference.
     pub(super) fn unusable_reason(
         &self,
@@ -30,8 +40,7 @@ impl StateSpec {
         if let Some(problem) = self.unknown_name(reference, names) {
             return Some(problem);
         }
-        let is_judged = |table: &&Table| self.judges(table) && table.kind != TableKind::Dlq;
-        let judged: Vec<&Table> = recorded_tables(reference).filter(is_judged).collect();
+        let judged = Vec::from_iter(recorded_tables(reference).filter(|one| self.is_effect(one)));
         if judged.iter().all(|table| table.writes == 0 || table.purpose.is_some())
             && let Some(caveat) = self.unjudged_keys(&[reference]).first()
         {
@@ -48,8 +57,7 @@ impl StateSpec {
                  template, its database settings and its log",
             ));
         }
-        let is_named = |table: &Table| table.kind != TableKind::Database || !self.tables.is_empty();
-        if let Some(idle) = judged.iter().find(|table| table.writes == 0 && is_named(table)) {
+        if let Some(idle) = judged.iter().find(|table| self.lacks_declared_effect(table)) {
             return Some(format!("the service wrote nothing to {} without faults", idle.label()));
         }
         let dead_lettered = dlq_events(recorded_tables(reference));

@@ -69,6 +69,11 @@ impl Pause {
         Self::of(BACKGROUND_WORK)
     }
 
+    /// For a burst that lacks writes. A timer may be too slow for the serial runs to have shown it.
+    pub(crate) fn for_unknown_timer() -> Self {
+        Self::of(BACKGROUND_WORK)
+    }
+
     /// If no run shows yet whether work is missing.
     pub(crate) fn without_reference(circumstances: Circumstances) -> Option<Self> {
         if circumstances.has_polled {

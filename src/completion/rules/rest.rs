@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::completion::clock::Span;
 use crate::completion::decision::{Decision, Wait};
-use crate::completion::limits::{BACKGROUND_WORK, BRIEF_REST, PAUSE_PERCENT};
+use crate::completion::limits::{BACKGROUND_WORK, BRIEF_REST, PAUSE_PERCENT, SERIAL_BUDGET};
 use crate::completion::tracker::Status;
 use crate::evidence::event::decision::{Finish, GiveUp, Work};
 
@@ -16,6 +16,28 @@ fn learned_rest(status: &Status) -> Duration {
 /// `configured` is `--settle` or its default.
 pub(crate) fn settle_time(status: &Status, configured: Duration) -> Duration {
     configured.max(learned_rest(status))
+}
+
+/// A write that ended a pause of a burst.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Resumption {
+    pub(crate) pause: Duration,
+    /// Since the first delivery.
+    pub(crate) total_rest: Duration,
+}
+
+impl Resumption {
+    /// The settle time that the serial runs would have needed, if they may have ended too soon for
+    /// such a write. A longer delay than they can afford is left to the user.
+    pub(crate) fn needed_settle_time(
+        self,
+        footprint_pause: Duration,
+        configured: Duration,
+    ) -> Option<Duration> {
+        let is_unexplained = self.pause > footprint_pause * PAUSE_PERCENT / 100;
+        let is_late = self.total_rest > configured && self.total_rest <= SERIAL_BUDGET;
+        (is_unexplained && is_late).then(|| self.total_rest * PAUSE_PERCENT / 100)
+    }
 }
 
 /// Whether the service has rested for so long that no more requests are expected.
@@ -165,6 +187,22 @@ mod tests {
         let mut pausing = alike();
         pausing.observe(Observation::FootprintPause(seconds(2)));
         assert_eq!(end_of(pausing, serial, 0), Some((3, Finish::AlikeFootprints)));
+    }
+
+    #[test]
+    fn a_late_write_of_a_burst_needs_more_time_unless_the_serial_runs_have_shown_it() {
+        for (pause_s, total_rest_s, footprint_pause_s, needed_s) in [
+            (10, 10, 0, Some(15)),
+            (5, 10, 0, Some(15)),
+            (4, 4, 0, None),
+            (2, 20, 2, None),
+            (10, 10, 9, None),
+            (60, 60, 0, None),
+        ] {
+            let write = Resumption { pause: seconds(pause_s), total_rest: seconds(total_rest_s) };
+            let needed = write.needed_settle_time(seconds(footprint_pause_s), seconds(6));
+            assert_eq!(needed, needed_s.map(seconds), "{write:?}");
+        }
     }
 
     #[test]

@@ -6,11 +6,12 @@
 //! Only the service's own timers use up the budget. A busy machine slows the servers and the runner
 //! too, and must not change how many events run alone.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::completion::limits::{
-    BRIEF_REST, PAUSE_PERCENT, SERIAL_BUDGET, SERIAL_EVENTS, SERIAL_SILENCE, SHORT_REACTION,
+    BACKGROUND_WORK, BRIEF_REST, PAUSE_PERCENT, SERIAL_BUDGET, SERIAL_EVENTS, SERIAL_SILENCE,
+    SHORT_REACTION,
 };
 use crate::completion::tracker::Status;
 
@@ -52,6 +53,8 @@ pub(crate) struct Pacer {
     usual: Option<Writes>,
     are_alike: bool,
     longest_pause: Duration,
+    /// The tables that a timer may write for each event.
+    timed_tables: BTreeSet<String>,
     steps: usize,
     /// The current event, at the previous decision.
     previous: Step,
@@ -68,6 +71,7 @@ impl Pacer {
             usual: None,
             are_alike: true,
             longest_pause: Duration::ZERO,
+            timed_tables: BTreeSet::new(),
             steps: 0,
             previous: Step::default(),
             timer_waits: Duration::ZERO,
@@ -88,6 +92,12 @@ impl Pacer {
             *count = writes.get(table).copied().unwrap_or(0).min(*count);
             *count > 0
         });
+    }
+
+    /// For an event that paused. It may have come just before its timer fired, so the period can be
+    /// much longer than that pause.
+    pub(crate) fn note_timer(&mut self, tables: impl IntoIterator<Item = String>) {
+        self.timed_tables.extend(tables);
     }
 
     /// Whether every event has had the same writes.
@@ -131,6 +141,18 @@ impl Pacer {
         self.longest_pause * PAUSE_PERCENT / 100
     }
 
+    fn rest_without_usual_writes(&self, step: &Step, usual: &Writes) -> Duration {
+        let is_skipped = step.writes.is_empty() && step.is_acknowledged && !self.are_alike;
+        let is_missing = |table: &String| step.writes.get(table) < usual.get(table);
+        if is_skipped {
+            BRIEF_REST
+        } else if self.are_alike && self.timed_tables.iter().any(is_missing) {
+            self.settle_time.max(BACKGROUND_WORK)
+        } else {
+            self.settle_time
+        }
+    }
+
     fn is_finished(&self, step: &Step) -> bool {
         if !step.is_delivered {
             return false;
@@ -148,8 +170,7 @@ impl Pacer {
         };
         let has_usual = |(table, count): (&String, &u64)| step.writes.get(table) >= Some(count);
         if step.writes.is_empty() || !usual.iter().all(has_usual) {
-            let is_skipped = step.writes.is_empty() && step.is_acknowledged && !self.are_alike;
-            return has_rested(pause.max(if is_skipped { BRIEF_REST } else { self.settle_time }));
+            return has_rested(pause.max(self.rest_without_usual_writes(step, usual)));
         }
         // More writes may follow the usual ones, unless there have never been any others.
         let may_write_more = !self.are_alike || step.writes != *usual;
@@ -218,6 +239,18 @@ mod tests {
         assert_eq!(decide(&pacer, &step(&[("jobs", 2)], 100), 0), PublishOne);
         assert_eq!(decide(&pacer, &step(&[("jobs", 1)], 5000), 0), Wait);
         assert!(pacer.are_alike());
+    }
+
+    #[test]
+    fn a_timer_is_awaited_once_for_longer_than_it_has_taken() {
+        let mut pacer = Pacer::new(SETTLE);
+        pacer.learn(&writes(&[("outbox", 2), ("out", 1)]), Duration::from_secs(2));
+        assert_eq!(decide(&pacer, &step(&[("outbox", 1)], 6000), 0), PublishOne);
+        pacer.note_timer([String::from("out")]);
+        assert_eq!(decide(&pacer, &step(&[("outbox", 1)], 19_000), 0), Wait);
+        assert_eq!(decide(&pacer, &step(&[("outbox", 1)], 20_000), 0), PublishOne);
+        pacer.learn(&writes(&[("outbox", 1)]), Duration::ZERO);
+        assert_eq!(decide(&pacer, &step(&[("refusals", 1)], 6000), 0), PublishOne);
     }
 
     #[test]

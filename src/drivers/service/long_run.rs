@@ -63,7 +63,7 @@ impl fmt::Display for LongRun {
             writeln!(f, "  make the service start faster: it takes {seconds} s in each of them")?;
         }
         if self.has_discovered_names {
-            writeln!(f, "  declare the discovered names, which cost further fault-free runs")?;
+            writeln!(f, "  declare what was discovered, which costs further fault-free runs")?;
         }
         write!(f, "  select some with --quick, --only or --skip, or divide them with --shard")
     }

@@ -28,6 +28,9 @@ pub(crate) struct Discovered {
     pub(crate) internal_topics: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) compacted_outputs: BTreeSet<String>,
+    /// The settle time that a slow timer needs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) settle_s: Option<u16>,
 }
 
 impl Discovered {
@@ -35,6 +38,7 @@ impl Discovered {
     pub(super) fn add(&mut self, other: &Self) {
         self.source = self.source.take().or_else(|| other.source.clone());
         self.group = self.group.take().or_else(|| other.group.clone());
+        self.settle_s = self.settle_s.max(other.settle_s);
         for (names, more) in [
             (&mut self.outputs, &other.outputs),
             (&mut self.dlqs, &other.dlqs),
@@ -71,6 +75,7 @@ impl Discovered {
                 parts.push(format!("{label}{plural} {}{note}", format_ids(names)));
             }
         }
+        parts.extend(self.settle_s.map(|seconds| format!("settle {seconds} (effects come late)")));
         escape_line(&parts.join("; "))
     }
 

@@ -1,5 +1,5 @@
-//! Learns a service's topics and group from the units that have run, for `try` and `chaos`. They
-//! become ordinary settings of the generated suite, and the units that lacked them run again.
+//! Learns a service's topics, group and timers from the units that have run, for `try` and `chaos`.
+//! They become ordinary settings of the generated suite, and the units that lacked them run again.
 
 mod names;
 mod replanning;
@@ -21,6 +21,8 @@ use crate::checks::state::error_topics::purpose_of;
 use crate::drivers::pipeline::options::ProgressOutput;
 use crate::drivers::pipeline::stages::FinishedStages;
 use crate::drivers::stderr;
+use crate::evidence::History;
+use crate::evidence::event::Event;
 use crate::evidence::event::table::topic_label;
 use crate::plan::Unit;
 use crate::reports::service::Discovered;
@@ -30,8 +32,10 @@ const MAX_REVISIONS: u32 = 12;
 
 pub(in crate::drivers) struct Discovery {
     rules: Rules,
-    /// How often the names have changed.
+    /// How often the settings have changed.
     revision: u32,
+    /// `None` while the given settle time is enough.
+    settle_s: Option<u16>,
     /// Of the latest fault-free run.
     ordinary_usage: Usage,
     usage_by_unit: BTreeMap<String, Usage>,
@@ -47,6 +51,7 @@ impl Discovery {
         Self {
             rules: Rules::new(Names::of(&service.consumer)),
             revision: 0,
+            settle_s: None,
             ordinary_usage: Usage::default(),
             usage_by_unit: BTreeMap::new(),
             written_after_errors: BTreeSet::new(),
@@ -79,9 +84,25 @@ impl Discovery {
             return Err(PlanError::ShareConsumer);
         }
         self.ordinary_usage = usage.clone();
-        let has_new_names = self.update(service, has_new_subscriptions)?;
+        let has_slow_timer = self.learn_settle_time(finished, service);
+        let has_changed = self.update(service, has_new_subscriptions || has_slow_timer)?;
         let has_new_tables = self.learn_table_topics(service);
-        Ok(has_new_names || has_new_tables || self.ignore_batch_outputs(service))
+        Ok(has_changed || has_new_tables || self.ignore_batch_outputs(service))
+    }
+
+    /// Returns whether the settle time has grown.
+    fn learn_settle_time(&mut self, finished: &FinishedStages, service: &mut Service) -> bool {
+        let units = finished.first_references().into_iter();
+        let histories = Vec::from_iter(units.filter_map(|unit| finished.global_history(unit)));
+        let mut events = histories.iter().flat_map(History::global_events);
+        let needed_s = events.find_map(|event| match event {
+            Event::LateEffects { settle_s } => Some(*settle_s),
+            _ => None,
+        });
+        let Some(settle_s) = needed_s else { return false };
+        self.settle_s = Some(settle_s);
+        service.state.settle_s = Some(settle_s);
+        true
     }
 
     /// Compaction keeps only the last value of each key. Returns whether any output is new to that.
@@ -166,9 +187,9 @@ impl Discovery {
     fn update(
         &mut self,
         service: &mut Service,
-        has_new_subscriptions: bool,
+        has_other_changes: bool,
     ) -> Result<bool, PlanError> {
-        if self.rules.names == Names::of(&service.consumer) && !has_new_subscriptions {
+        if self.rules.names == Names::of(&service.consumer) && !has_other_changes {
             return Ok(false);
         }
         self.revision += 1;
@@ -215,6 +236,7 @@ impl Discovery {
             uncompared,
             internal_topics: self.rules.internal_topics.clone(),
             compacted_outputs: compacted_outputs.cloned().collect(),
+            settle_s: self.settle_s,
         }
     }
 }

@@ -180,6 +180,7 @@ fn the_summary_has_only_what_was_not_given() {
         replaced_references: Vec::new(),
         rules: learned(names("orders", "billing"), &ordinary_usage),
         revision: 1,
+        settle_s: None,
         ordinary_usage,
         usage_by_unit: BTreeMap::new(),
         written_after_errors: words("labels parked").into_iter().collect(),
@@ -204,6 +205,7 @@ fn error_topics_are_expected_behind_an_idle_subscription_that_is_derived_from_th
         let discovery = Discovery {
             rules: learned(Names::default(), &ordinary_usage),
             revision: 0,
+            settle_s: None,
             ordinary_usage,
             usage_by_unit: BTreeMap::new(),
             written_after_errors: BTreeSet::new(),

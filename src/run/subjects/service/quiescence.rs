@@ -2,6 +2,7 @@
 
 mod finishing;
 mod state;
+mod timers;
 
 use std::time::Duration;
 
@@ -10,7 +11,6 @@ use self::state::Writes;
 pub(in crate::run) use self::state::{Completeness, has_written_all};
 use super::plain;
 use crate::checks::state::{StateSpec, footprints};
-use crate::completion::limits::DEFAULT_SETTLE;
 use crate::completion::observation::Observation;
 use crate::completion::rules::rest;
 use crate::env::EnvError;
@@ -19,14 +19,9 @@ use crate::evidence::event::Event;
 use crate::run::context::UnitContext;
 use crate::run::references;
 
-/// `--settle`, or its default.
-pub(in crate::run) fn settle_time(spec: &StateSpec) -> Duration {
-    spec.settle_s.map_or(DEFAULT_SETTLE, |seconds| Duration::from_secs(seconds.into()))
-}
-
 /// How long a service must be inactive before it counts as finished.
 pub(super) fn learned_settle_time(context: &UnitContext, spec: &StateSpec) -> Duration {
-    rest::settle_time(&context.supervisor().status(), settle_time(spec))
+    rest::settle_time(&context.supervisor().status(), spec.settle_time())
 }
 
 pub(super) fn inherit_pauses(context: &UnitContext, references: &[History]) {
@@ -45,7 +40,7 @@ pub(super) fn is_idle(context: &UnitContext) -> bool {
 
 /// A unit with a head start has not learned the service's pauses.
 fn is_plain(context: &UnitContext, spec: &StateSpec) -> bool {
-    plain::is_plain(context) && learned_settle_time(context, spec) == settle_time(spec)
+    plain::is_plain(context) && learned_settle_time(context, spec) == spec.settle_time()
 }
 
 /// Waits until the service has finished. It may acknowledge a message long before that.

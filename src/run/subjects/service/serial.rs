@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::api::sender;
-use super::{groups, plain, quiescence, schedule};
+use super::{groups, plain, schedule};
 use crate::checks::state::ownership::Ownership;
 use crate::checks::state::{StateSpec, footprints};
 use crate::completion::limits::{BRIEF_REST, SERIAL_SILENCE};
@@ -132,7 +132,7 @@ struct SerialRun<'a> {
 
 impl<'a> SerialRun<'a> {
     async fn begin(context: &'a UnitContext, spec: &'a StateSpec) -> Result<Self, EnvError> {
-        let mut pacer = Pacer::new(quiescence::settle_time(spec));
+        let mut pacer = Pacer::new(spec.settle_time());
         for footprint in context.fault_free_runs().iter().flat_map(footprints::of) {
             let counts = footprint.tables.iter().map(|table| (table.label.clone(), table.writes));
             pacer.learn(&counts.collect(), Duration::from_micros(footprint.longest_pause_us));
@@ -205,8 +205,7 @@ impl<'a> SerialRun<'a> {
         }
         let statements = finish_statements(context, &step);
         self.tables = tables;
-        self.pacer.learn(&step.writes, longest_pause);
-        context.supervisor().observe(Observation::FootprintPause(longest_pause));
+        self.learn(&step.writes, longest_pause).await?;
         let event = event_id(ordinal);
         let needs_rows = self.reads_rows || step.writes.is_empty();
         let snapshot = if needs_rows { self.snapshot().await? } else { Vec::new() };
@@ -225,6 +224,17 @@ impl<'a> SerialRun<'a> {
             ..statements
         }));
         Ok(next)
+    }
+
+    /// Takes the writes of a finished event.
+    async fn learn(&mut self, writes: &Writes, longest_pause: Duration) -> Result<(), EnvError> {
+        self.pacer.learn(writes, longest_pause);
+        self.context.supervisor().observe(Observation::FootprintPause(longest_pause));
+        if longest_pause > BRIEF_REST {
+            let snapshot = self.snapshot().await?;
+            self.pacer.note_timer(without_heartbeats(self.context, &snapshot));
+        }
+        Ok(())
     }
 
     /// The tables, and their writes since the `count`-th event was published.
@@ -325,6 +335,12 @@ pub(super) async fn judged_tables(
     let mut tables = effects::activity(&context.effect_sources()).await?;
     tables.retain(|table| spec.judges(table));
     Ok(tables)
+}
+
+/// The labels of the tables whose writes must end with the events.
+pub(super) fn without_heartbeats(context: &UnitContext, snapshot: &[Table]) -> Vec<String> {
+    let keys = context.unit.workload.keys;
+    snapshot.iter().filter(|table| !table.may_be_heartbeat(keys)).map(Table::label).collect()
 }
 
 pub(super) fn new_writes(spec: &StateSpec, before: &[Table], after: &[Table]) -> Writes {

@@ -4,14 +4,14 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use super::learned_settle_time;
 use super::state::{Rows, Writes, current_writes, has_written_all, writes_of_control};
+use super::{learned_settle_time, timers};
 use crate::checks::state::StateSpec;
 use crate::checks::state::dead_letters::diverted_events;
 use crate::completion::decision::Decision;
-use crate::completion::limits::{BACKGROUND_WORK, LONGEST_PAUSE, SLOWNESS_FACTOR};
+use crate::completion::limits::{BACKGROUND_WORK, BRIEF_REST, LONGEST_PAUSE, SLOWNESS_FACTOR};
 use crate::completion::rules::pending::{Circumstances, Pause, Review};
-use crate::completion::rules::rest::{Rest, is_snapshot_due};
+use crate::completion::rules::rest::{Rest, Resumption, is_snapshot_due};
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -41,6 +41,8 @@ pub(super) struct QuietPeriod {
     statements_before: u64,
     /// `None` until a snapshot was taken.
     has_expected_state: Option<bool>,
+    /// In a burst, the periods that a write has ended, each with the writes before it.
+    earlier_pauses: Vec<(Resumption, Writes)>,
 }
 
 impl QuietPeriod {
@@ -51,6 +53,7 @@ impl QuietPeriod {
             began_ms: user_data::now_ms(),
             statements_before: count_statements(context),
             has_expected_state: None,
+            earlier_pauses: Vec::new(),
         }
     }
 
@@ -59,13 +62,23 @@ impl QuietPeriod {
         *writes != self.writes || services.is_recovering() || services.has_active_fault()
     }
 
+    fn restart(&mut self, context: &UnitContext, writes: Writes) {
+        let pause = self.since.rested(context);
+        let ended = std::mem::replace(self, Self::from_now(context, writes));
+        self.earlier_pauses = ended.earlier_pauses;
+        if context.unit.is_burst() && pause > BRIEF_REST {
+            let total_rest = context.supervisor().status().rest_while_handling.max(pause);
+            self.earlier_pauses.push((Resumption { pause, total_rest }, ended.writes));
+        }
+    }
+
     /// Keeps the period up to date until this is cancelled.
     pub(super) async fn follow(&mut self, context: &UnitContext, spec: &StateSpec) {
         loop {
             if let Ok(writes) = current_writes(context, spec).await
                 && self.is_interrupted(context, &writes)
             {
-                *self = Self::from_now(context, writes);
+                self.restart(context, writes);
             }
             wait::sleep_until(Instant::now() + POLL_INTERVAL).await;
             interaction::wait_for_traffic(context).await;
@@ -139,12 +152,20 @@ impl<'a> Finishing<'a> {
     }
 
     pub(super) async fn run(&self) -> Result<(), EnvError> {
+        self.wait_for_end().await?;
+        timers::record_late_effects(self.context, self.spec, &self.quiet().earlier_pauses).await
+    }
+
+    async fn wait_for_end(&self) -> Result<(), EnvError> {
         let context = self.context;
         let mut has_resumed = false;
         loop {
             let Some(reason) = self.wait_until_all_rest().await? else { return Ok(()) };
-            let is_final = reason == Finish::ExpectedState;
-            let pause = if is_final { None } else { self.allowed_pause().await? };
+            let has_expected_state = reason == Finish::ExpectedState;
+            let mut pause = if has_expected_state { None } else { self.allowed_pause().await? };
+            if pause.is_none() && !has_resumed {
+                pause = timers::allowed_pause(context, self.references, has_expected_state).await?;
+            }
             let Some(pause) = pause else {
                 note_decision(context, &Decision::Finished(reason));
                 return Ok(());
@@ -167,7 +188,7 @@ impl<'a> Finishing<'a> {
                 return Err(EnvError::new("settle", detail));
             }
             has_resumed = true;
-            *self.quiet.lock() = QuietPeriod::from_now(context, Writes::new());
+            self.quiet.lock().restart(context, Writes::new());
         }
     }
 
@@ -251,7 +272,7 @@ impl<'a> Finishing<'a> {
         };
         let observation = format!("writes by table: {writes:?}");
         if self.quiet().is_interrupted(context, &writes) {
-            *self.quiet.lock() = QuietPeriod::from_now(context, writes);
+            self.quiet.lock().restart(context, writes);
             return PollOutcome::NotYet(observation);
         }
         let may_matter = rest.is_overdue() && status.work == Some(Work::Transaction);

@@ -13,7 +13,7 @@ use parking_lot::MutexGuard;
 
 pub(in crate::run) use self::gate::Gate;
 use super::serial::{judged_tables, new_writes, wait_for_producer};
-use super::{are_further_topics_drained, backlog, quiescence};
+use super::{are_further_topics_drained, backlog};
 use crate::checks::state::races::{Schedule, sharing};
 use crate::checks::state::{StateSpec, footprints, recorded_tables};
 use crate::completion::limits::SERIAL_SILENCE;
@@ -82,7 +82,7 @@ fn expectations(spec: &StateSpec, references: &[History]) -> Expectations {
     Expectations {
         writes: writes.collect(),
         longest_pause: references.iter().map(footprints::longest_pause).max().unwrap_or_default(),
-        settle_time: quiescence::settle_time(spec),
+        settle_time: spec.settle_time(),
     }
 }
 
