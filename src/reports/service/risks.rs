@@ -39,7 +39,7 @@ pub(crate) fn advice(risk: Risk) -> Advice {
                 its key, and acknowledge it.",
         },
         Risk::Malformed => Advice {
-            headline: "an unparsable message is not set aside",
+            headline: "an unparsable message stops the events behind it, or vanishes",
             fix: "Catch the parse error of each message, send that message to a DLQ, and then \
                 acknowledge it.",
         },
