@@ -21,22 +21,29 @@ pub(crate) fn settle_time(status: &Status, configured: Duration) -> Duration {
 /// A write that ended a pause of a burst.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Resumption {
-    pub(crate) pause: Duration,
-    /// Since the first delivery.
-    pub(crate) total_rest: Duration,
+    pause: Duration,
+    /// That pause, or all the rest since the first delivery if it is longer.
+    delay: Duration,
 }
 
 impl Resumption {
+    /// `None` unless the service rested, and so waited for a timer. A timer follows the clock, even
+    /// if a busy machine leaves the service little rest.
+    pub(crate) fn after(pause: Span, status: &Status) -> Option<Self> {
+        let delay = pause.elapsed.max(status.rest_while_handling);
+        (pause.rested > BRIEF_REST).then_some(Self { pause: pause.elapsed, delay })
+    }
+
     /// The settle time that the serial runs would have needed, if they may have ended too soon for
     /// such a write. A longer delay than they can afford is left to the user.
     pub(crate) fn needed_settle_time(
         self,
-        footprint_pause: Duration,
+        status: &Status,
         configured: Duration,
     ) -> Option<Duration> {
-        let is_unexplained = self.pause > footprint_pause * PAUSE_PERCENT / 100;
-        let is_late = self.total_rest > configured && self.total_rest <= SERIAL_BUDGET;
-        (is_unexplained && is_late).then(|| self.total_rest * PAUSE_PERCENT / 100)
+        let is_unexplained = self.pause > learned_rest(status);
+        let is_late = self.delay > configured && self.delay <= SERIAL_BUDGET;
+        (is_unexplained && is_late).then(|| self.delay * PAUSE_PERCENT / 100)
     }
 }
 
@@ -191,17 +198,24 @@ mod tests {
 
     #[test]
     fn a_late_write_of_a_burst_needs_more_time_unless_the_serial_runs_have_shown_it() {
-        for (pause_s, total_rest_s, footprint_pause_s, needed_s) in [
-            (10, 10, 0, Some(15)),
-            (5, 10, 0, Some(15)),
-            (4, 4, 0, None),
-            (2, 20, 2, None),
-            (10, 10, 9, None),
-            (60, 60, 0, None),
+        for (pause_s, rested_s, total_rest_s, footprint_pause_s, needed_s) in [
+            (10, 10, 10, 0, Some(15)),
+            (5, 5, 10, 0, Some(15)),
+            (14, 4, 4, 0, Some(21)),
+            (14, 1, 1, 0, None),
+            (4, 4, 4, 0, None),
+            (2, 2, 20, 2, None),
+            (10, 10, 10, 9, None),
+            (60, 60, 60, 0, None),
         ] {
-            let write = Resumption { pause: seconds(pause_s), total_rest: seconds(total_rest_s) };
-            let needed = write.needed_settle_time(seconds(footprint_pause_s), seconds(6));
-            assert_eq!(needed, needed_s.map(seconds), "{write:?}");
+            let rested = seconds(rested_s);
+            let pause = Span { elapsed: seconds(pause_s), unstarved: rested, rested };
+            let mut status = Simulation::with_delivery().status();
+            status.rest_while_handling = seconds(total_rest_s);
+            status.footprint_pause = seconds(footprint_pause_s);
+            let write = Resumption::after(pause, &status);
+            let needed = write.and_then(|write| write.needed_settle_time(&status, seconds(6)));
+            assert_eq!(needed, needed_s.map(seconds), "{pause:?}");
         }
     }
 

@@ -6,7 +6,7 @@
 //! Only the service's own timers use up the budget. A busy machine slows the servers and the runner
 //! too, and must not change how many events run alone.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::completion::limits::{
@@ -53,8 +53,7 @@ pub(crate) struct Pacer {
     usual: Option<Writes>,
     are_alike: bool,
     longest_pause: Duration,
-    /// The tables that a timer may write for each event.
-    timed_tables: BTreeSet<String>,
+    has_heartbeat: bool,
     steps: usize,
     /// The current event, at the previous decision.
     previous: Step,
@@ -71,7 +70,7 @@ impl Pacer {
             usual: None,
             are_alike: true,
             longest_pause: Duration::ZERO,
-            timed_tables: BTreeSet::new(),
+            has_heartbeat: false,
             steps: 0,
             previous: Step::default(),
             timer_waits: Duration::ZERO,
@@ -94,10 +93,16 @@ impl Pacer {
         });
     }
 
-    /// For an event that paused. It may have come just before its timer fired, so the period can be
-    /// much longer than that pause.
-    pub(crate) fn note_timer(&mut self, tables: impl IntoIterator<Item = String>) {
-        self.timed_tables.extend(tables);
+    /// Whether the event has waited for longer than usual, because it lacks a timer's writes.
+    pub(crate) fn awaits_timer(&self, step: &Step) -> bool {
+        let mut without_timer = self.clone();
+        without_timer.note_heartbeat();
+        !self.is_finished(step) && without_timer.is_finished(step)
+    }
+
+    /// The writes that were awaited do not belong to the events.
+    pub(crate) fn note_heartbeat(&mut self) {
+        self.has_heartbeat = true;
     }
 
     /// Whether every event has had the same writes.
@@ -141,12 +146,13 @@ impl Pacer {
         self.longest_pause * PAUSE_PERCENT / 100
     }
 
-    fn rest_without_usual_writes(&self, step: &Step, usual: &Writes) -> Duration {
+    fn rest_without_usual_writes(&self, step: &Step) -> Duration {
         let is_skipped = step.writes.is_empty() && step.is_acknowledged && !self.are_alike;
-        let is_missing = |table: &String| step.writes.get(table) < usual.get(table);
+        // An event may have come just before its timer fired, so the period can be much longer.
+        let may_have_timer = self.longest_pause > BRIEF_REST && !self.has_heartbeat;
         if is_skipped {
             BRIEF_REST
-        } else if self.are_alike && self.timed_tables.iter().any(is_missing) {
+        } else if self.are_alike && may_have_timer {
             self.settle_time.max(BACKGROUND_WORK)
         } else {
             self.settle_time
@@ -170,7 +176,7 @@ impl Pacer {
         };
         let has_usual = |(table, count): (&String, &u64)| step.writes.get(table) >= Some(count);
         if step.writes.is_empty() || !usual.iter().all(has_usual) {
-            return has_rested(pause.max(self.rest_without_usual_writes(step, usual)));
+            return has_rested(pause.max(self.rest_without_usual_writes(step)));
         }
         // More writes may follow the usual ones, unless there have never been any others.
         let may_write_more = !self.are_alike || step.writes != *usual;
@@ -245,12 +251,25 @@ mod tests {
     fn a_timer_is_awaited_once_for_longer_than_it_has_taken() {
         let mut pacer = Pacer::new(SETTLE);
         pacer.learn(&writes(&[("outbox", 2), ("out", 1)]), Duration::from_secs(2));
-        assert_eq!(decide(&pacer, &step(&[("outbox", 1)], 6000), 0), PublishOne);
-        pacer.note_timer([String::from("out")]);
+        assert!(!pacer.awaits_timer(&step(&[("outbox", 1)], 5000)));
+        assert!(pacer.awaits_timer(&step(&[("outbox", 1)], 6000)));
         assert_eq!(decide(&pacer, &step(&[("outbox", 1)], 19_000), 0), Wait);
         assert_eq!(decide(&pacer, &step(&[("outbox", 1)], 20_000), 0), PublishOne);
         pacer.learn(&writes(&[("outbox", 1)]), Duration::ZERO);
         assert_eq!(decide(&pacer, &step(&[("refusals", 1)], 6000), 0), PublishOne);
+    }
+
+    #[test]
+    fn neither_a_prompt_service_nor_a_heartbeat_is_awaited() {
+        let usual = writes(&[("orders", 1), ("locks", 1)]);
+        let lacking = step(&[("orders", 1)], 6000);
+        let mut pacer = Pacer::new(SETTLE);
+        pacer.learn(&usual, BRIEF_REST);
+        assert_eq!(decide(&pacer, &lacking, 0), PublishOne);
+        pacer.learn(&usual, Duration::from_secs(2));
+        assert_eq!(decide(&pacer, &lacking, 0), Wait);
+        pacer.note_heartbeat();
+        assert_eq!(decide(&pacer, &lacking, 0), PublishOne);
     }
 
     #[test]

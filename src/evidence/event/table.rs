@@ -146,15 +146,6 @@ impl Table {
         }
     }
 
-    /// Whether its writes may be those of a lock or a heartbeat, which never stop. The effects of a
-    /// workload name an event, or have a row for each of its keys.
-    pub(crate) fn may_be_heartbeat(&self, keys: u32) -> bool {
-        let rows = self.rows.as_deref().unwrap_or_default();
-        self.kind == TableKind::Database
-            && (1..keys as usize).contains(&rows.len())
-            && rows.iter().all(|row| row.events.is_empty())
-    }
-
     /// Resolves `[SCHEMA.]TABLE[.COLUMN]`, ignoring quotes and case. Returns the lower-case column,
     /// which is empty for the whole table.
     pub(crate) fn resolve_selector(&self, selector: &str) -> Option<String> {
@@ -187,23 +178,4 @@ pub(crate) fn is_within(path: &str, column: &str) -> bool {
     let path = path.to_lowercase();
     let rest = path.strip_prefix(&column.to_lowercase());
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_heartbeat_has_a_few_rows_that_name_no_event() {
-        let table = |kind, count, events: &[&str]| {
-            let events = events.iter().map(|event| (*event).to_owned()).collect();
-            let rows = Some(vec![Row { events, ..Row::default() }; count]);
-            Table { kind, rows, ..Table::default() }
-        };
-        assert!(table(TableKind::Database, 1, &[]).may_be_heartbeat(5));
-        assert!(!table(TableKind::Database, 1, &["e-0001"]).may_be_heartbeat(5));
-        assert!(!table(TableKind::Database, 5, &[]).may_be_heartbeat(5));
-        assert!(!table(TableKind::Database, 0, &[]).may_be_heartbeat(5));
-        assert!(!table(TableKind::Http, 1, &[]).may_be_heartbeat(5));
-    }
 }

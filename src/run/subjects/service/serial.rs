@@ -7,17 +7,18 @@ use std::time::{Duration, Instant};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::api::sender;
+use super::table_writes::{any_comes_to_rest, judged_tables, new_writes};
 use super::{groups, plain, schedule};
 use crate::checks::state::ownership::Ownership;
 use crate::checks::state::{StateSpec, footprints};
-use crate::completion::limits::{BRIEF_REST, SERIAL_SILENCE};
+use crate::completion::limits::{BRIEF_REST, PAUSE_PERCENT, SERIAL_SILENCE};
 use crate::completion::observation::Observation;
 use crate::completion::rules::serial::{Next, Pacer, Step, Writes};
 use crate::effects;
 use crate::env::EnvError;
 use crate::evidence::event::Event;
 use crate::evidence::event::footprint::{Footprint, TableFootprint};
-use crate::evidence::event::table::{Table, TableKind, events_in};
+use crate::evidence::event::table::{Table, events_in};
 use crate::names::Role;
 use crate::names::event_id::event_id;
 use crate::run::activity::Stopwatch;
@@ -112,6 +113,16 @@ pub(super) async fn wait_for_producer(context: &UnitContext) -> Result<(), EnvEr
     started.await.map_err(|timeout| EnvError::new("serial run", timeout))
 }
 
+/// How the service handled one event.
+struct Handling {
+    next: Next,
+    step: Step,
+    since_change: Stopwatch,
+    longest_pause: Duration,
+    /// Whether some of the writes were for earlier events.
+    has_late_writes: bool,
+}
+
 struct SerialRun<'a> {
     context: &'a UnitContext,
     spec: &'a StateSpec,
@@ -155,23 +166,29 @@ impl<'a> SerialRun<'a> {
         Ok(run)
     }
 
-    /// Publishes the `count`-th event, and waits until the service has finished with it.
-    async fn publish(&mut self, ordinal: u32, count: usize) -> Result<Next, EnvError> {
+    /// Waits until the service has finished with the `count`-th event. `None` after a halt.
+    async fn follow(&mut self, count: usize) -> Result<Option<Handling>, EnvError> {
         let context = self.context;
-        let began_us = context.recorder.now_us();
         let since_publish = Stopwatch::start(context);
         let mut since_change = since_publish;
         let mut longest_pause = Duration::ZERO;
         let mut has_late_writes = false;
         let mut step = Step::default();
-        release(context, ordinal);
         let (next, tables) = loop {
             wait_for_next_poll(context, step.quiet).await;
             if context.progress().halt_reason().is_some() {
-                return Ok(Next::PublishAll);
+                return Ok(None);
             }
-            let pause = since_change.unstarved(context);
+            let awaits_timer = self.pacer.awaits_timer(&step);
+            // A timer follows the clock, however busy the machine is.
+            let span = since_change.span(context);
+            let pause = if awaits_timer { span.elapsed } else { span.unstarved };
             let (tables, writes) = self.read_writes(count).await?;
+            if awaits_timer && self.is_heartbeat(&step.writes, &writes, pause).await? {
+                self.pacer.note_heartbeat();
+                let next = self.pacer.decide(&step, since_publish.unstarved(context));
+                break (next, judged_tables(context, self.spec).await?);
+            }
             // The proxy does not recognise every delivery.
             let is_delivered = count_delivered(context) >= count || !writes.is_empty();
             if writes != step.writes {
@@ -200,12 +217,23 @@ impl<'a> SerialRun<'a> {
                 next => break (next, tables),
             }
         };
+        self.tables = tables;
+        Ok(Some(Handling { next, step, since_change, longest_pause, has_late_writes }))
+    }
+
+    /// Publishes the `count`-th event, and records its footprint.
+    async fn publish(&mut self, ordinal: u32, count: usize) -> Result<Next, EnvError> {
+        let context = self.context;
+        let began_us = context.recorder.now_us();
+        release(context, ordinal);
+        let Some(handling) = self.follow(count).await? else { return Ok(Next::PublishAll) };
+        let Handling { next, step, since_change, longest_pause, has_late_writes } = handling;
         if next == Next::PublishAll && step.writes.is_empty() {
             return Ok(next);
         }
         let statements = finish_statements(context, &step);
-        self.tables = tables;
-        self.learn(&step.writes, longest_pause).await?;
+        self.pacer.learn(&step.writes, longest_pause);
+        context.supervisor().observe(Observation::FootprintPause(longest_pause));
         let event = event_id(ordinal);
         let needs_rows = self.reads_rows || step.writes.is_empty();
         let snapshot = if needs_rows { self.snapshot().await? } else { Vec::new() };
@@ -226,15 +254,20 @@ impl<'a> SerialRun<'a> {
         Ok(next)
     }
 
-    /// Takes the writes of a finished event.
-    async fn learn(&mut self, writes: &Writes, longest_pause: Duration) -> Result<(), EnvError> {
-        self.pacer.learn(writes, longest_pause);
-        self.context.supervisor().observe(Observation::FootprintPause(longest_pause));
-        if longest_pause > BRIEF_REST {
-            let snapshot = self.snapshot().await?;
-            self.pacer.note_timer(without_heartbeats(self.context, &snapshot));
+    /// Whether writes have ended a pause, and go on without another event.
+    async fn is_heartbeat(
+        &self,
+        before: &Writes,
+        after: &Writes,
+        pause: Duration,
+    ) -> Result<bool, EnvError> {
+        if before == after {
+            return Ok(false);
         }
-        Ok(())
+        let written = after.keys().filter(|label| after.get(*label) != before.get(*label));
+        let labels = Vec::from_iter(written.cloned());
+        let rest = pause * PAUSE_PERCENT / 100;
+        Ok(!any_comes_to_rest(self.context, self.spec, labels, rest).await?)
     }
 
     /// The tables, and their writes since the `count`-th event was published.
@@ -325,38 +358,6 @@ async fn wait_for_next_poll(context: &UnitContext, quiet: Duration) {
     if quiet > SERIAL_SILENCE {
         interaction::wait_for_traffic(context).await;
     }
-}
-
-/// A heartbeat in any other table must not look like work.
-pub(super) async fn judged_tables(
-    context: &UnitContext,
-    spec: &StateSpec,
-) -> Result<Vec<Table>, EnvError> {
-    let mut tables = effects::activity(&context.effect_sources()).await?;
-    tables.retain(|table| spec.judges(table));
-    Ok(tables)
-}
-
-/// The labels of the tables whose writes must end with the events.
-pub(super) fn without_heartbeats(context: &UnitContext, snapshot: &[Table]) -> Vec<String> {
-    let keys = context.unit.workload.keys;
-    snapshot.iter().filter(|table| !table.may_be_heartbeat(keys)).map(Table::label).collect()
-}
-
-pub(super) fn new_writes(spec: &StateSpec, before: &[Table], after: &[Table]) -> Writes {
-    let count = |table: &Table| {
-        let earlier = before.iter().find(|earlier| earlier.label() == table.label());
-        let writes = match table.kind {
-            // A probe cannot count its writes.
-            TableKind::Probe => {
-                let fingerprint = |probe: &Table| spec.fingerprint(probe);
-                u64::from(earlier.map(fingerprint) != Some(fingerprint(table)))
-            }
-            _ => table.writes.saturating_sub(earlier.map_or(0, |earlier| earlier.writes)),
-        };
-        (writes > 0).then(|| (table.label(), writes))
-    };
-    after.iter().filter_map(count).collect()
 }
 
 fn count_delivered(context: &UnitContext) -> usize {

@@ -9,7 +9,7 @@ use super::{learned_settle_time, timers};
 use crate::checks::state::StateSpec;
 use crate::checks::state::dead_letters::diverted_events;
 use crate::completion::decision::Decision;
-use crate::completion::limits::{BACKGROUND_WORK, BRIEF_REST, LONGEST_PAUSE, SLOWNESS_FACTOR};
+use crate::completion::limits::{BACKGROUND_WORK, LONGEST_PAUSE, SLOWNESS_FACTOR};
 use crate::completion::rules::pending::{Circumstances, Pause, Review};
 use crate::completion::rules::rest::{Rest, Resumption, is_snapshot_due};
 use crate::env::EnvError;
@@ -63,12 +63,13 @@ impl QuietPeriod {
     }
 
     fn restart(&mut self, context: &UnitContext, writes: Writes) {
-        let pause = self.since.rested(context);
+        let pause = self.since.span(context);
         let ended = std::mem::replace(self, Self::from_now(context, writes));
         self.earlier_pauses = ended.earlier_pauses;
-        if context.unit.is_burst() && pause > BRIEF_REST {
-            let total_rest = context.supervisor().status().rest_while_handling.max(pause);
-            self.earlier_pauses.push((Resumption { pause, total_rest }, ended.writes));
+        if context.unit.is_burst()
+            && let Some(resumption) = Resumption::after(pause, &context.supervisor().status())
+        {
+            self.earlier_pauses.push((resumption, ended.writes));
         }
     }
 
@@ -153,7 +154,11 @@ impl<'a> Finishing<'a> {
 
     pub(super) async fn run(&self) -> Result<(), EnvError> {
         self.wait_for_end().await?;
-        timers::record_late_effects(self.context, self.spec, &self.quiet().earlier_pauses).await
+        let pauses = std::mem::take(&mut self.quiet.lock().earlier_pauses);
+        if timers::record_late_effects(self.context, self.spec, &pauses).await? {
+            self.wait_until_all_rest().await?;
+        }
+        Ok(())
     }
 
     async fn wait_for_end(&self) -> Result<(), EnvError> {

@@ -9,7 +9,7 @@ use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::run::context::UnitContext;
-use crate::run::subjects::service::serial::{judged_tables, without_heartbeats};
+use crate::run::subjects::service::table_writes::{any_comes_to_rest, judged_tables};
 
 /// `None` unless the unit is a burst, and it or the serial runs may lack the writes of a timer.
 pub(super) async fn allowed_pause(
@@ -32,25 +32,27 @@ pub(super) async fn allowed_pause(
     Ok((!are_merged).then(Pause::for_unknown_timer))
 }
 
-/// Takes the pauses that a write has ended, each with the writes before it.
+/// Takes the pauses that a write has ended, each with the writes before it. Returns whether the
+/// service was watched for longer, in which case it may have begun to write again.
 pub(super) async fn record_late_effects(
     context: &UnitContext,
     spec: &StateSpec,
     pauses: &[(Resumption, Writes)],
-) -> Result<(), EnvError> {
-    if pauses.is_empty() || context.progress().halt_reason().is_some() {
-        return Ok(());
-    }
-    let footprint_pause = context.supervisor().status().footprint_pause;
-    let final_writes = current_writes(context, spec).await?;
-    let effects = without_heartbeats(context, &Rows::read(context, spec).await?.tables);
-    let needed_times = pauses.iter().filter_map(|(resumption, writes)| {
-        let has_effect = effects.iter().any(|table| writes.get(table) != final_writes.get(table));
-        resumption.needed_settle_time(footprint_pause, spec.settle_time()).filter(|_| has_effect)
+) -> Result<bool, EnvError> {
+    let status = context.supervisor().status();
+    let mut late = pauses.iter().filter_map(|(resumption, writes)| {
+        Some((resumption.needed_settle_time(&status, spec.settle_time())?, writes))
     });
-    if let Some(needed) = needed_times.max() {
+    let Some((first_needed, prompt_writes)) = late.next() else { return Ok(false) };
+    if context.progress().halt_reason().is_some() {
+        return Ok(false);
+    }
+    let needed = late.map(|(needed, _)| needed).fold(first_needed, Ord::max);
+    let mut late_writes = current_writes(context, spec).await?;
+    late_writes.retain(|label, version| prompt_writes.get(label) != Some(&*version));
+    if any_comes_to_rest(context, spec, late_writes.into_keys(), needed).await? {
         let settle_s = u16::try_from(needed.as_secs() + 1).unwrap_or(u16::MAX);
         context.recorder.record(Event::LateEffects { settle_s });
     }
-    Ok(())
+    Ok(true)
 }

@@ -12,7 +12,8 @@ use std::time::Instant;
 use parking_lot::MutexGuard;
 
 pub(in crate::run) use self::gate::Gate;
-use super::serial::{judged_tables, new_writes, wait_for_producer};
+use super::serial::wait_for_producer;
+use super::table_writes::{judged_tables, new_writes};
 use super::{are_further_topics_drained, backlog};
 use crate::checks::state::races::{Schedule, sharing};
 use crate::checks::state::{StateSpec, footprints, recorded_tables};
