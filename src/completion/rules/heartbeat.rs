@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::serial::Writes;
-use crate::completion::limits::BACKGROUND_WORK;
+use crate::completion::limits::{BACKGROUND_WORK, SHORT_REACTION};
 
 /// Tables that were written late, in a service that now gets no input.
 #[derive(Debug)]
@@ -19,8 +19,9 @@ impl Watch {
     /// `rest` is the settle time that their late writes would need.
     pub(crate) fn new(labels: impl IntoIterator<Item = String>, rest: Duration) -> Self {
         let last_writes = labels.into_iter().map(|label| (label, Duration::ZERO)).collect();
-        // A write can come early in its period, so the period may be longer than that rest.
-        Self { last_writes, rest: rest.max(BACKGROUND_WORK) }
+        // The rest must fit between two writes with time to spare. A write can also come early in
+        // its period, so the period may be much longer.
+        Self { last_writes, rest: (rest + SHORT_REACTION).max(BACKGROUND_WORK) }
     }
 
     /// Takes the writes since the previous call. Returns whether any table has come to rest, or
@@ -56,10 +57,11 @@ mod tests {
 
     #[test]
     fn effects_stop_and_a_heartbeat_does_not() {
-        assert_eq!(watch(&[("out", &[])], 21), Some((true, 21)));
-        assert_eq!(watch(&[("out", &[4, 14])], 21), Some((true, 35)));
+        assert_eq!(watch(&[("out", &[])], 21), Some((true, 24)));
+        assert_eq!(watch(&[("out", &[4, 14])], 21), Some((true, 38)));
         assert_eq!(watch(&[("locks", &[14, 28, 42])], 21), Some((false, 28)));
         assert_eq!(watch(&[("locks", &[14, 28, 42])], 11), Some((false, 28)));
+        assert_eq!(watch(&[("locks", &[30, 60])], 29), Some((false, 30)));
         assert_eq!(watch(&[("locks", &[10, 20, 30]), ("out", &[])], 15), Some((true, 20)));
     }
 }

@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::completion::limits::{
-    BACKGROUND_WORK, BRIEF_REST, PAUSE_PERCENT, SERIAL_BUDGET, SERIAL_EVENTS, SERIAL_SILENCE,
-    SHORT_REACTION,
+    BACKGROUND_WORK, BRIEF_REST, DEFAULT_SETTLE, PAUSE_PERCENT, SERIAL_BUDGET, SERIAL_EVENTS,
+    SERIAL_SILENCE, SHORT_REACTION,
 };
 use crate::completion::tracker::Status;
 
@@ -93,11 +93,12 @@ impl Pacer {
         });
     }
 
-    /// Whether the event has waited for longer than usual, because it lacks a timer's writes.
-    pub(crate) fn awaits_timer(&self, step: &Step) -> bool {
-        let mut without_timer = self.clone();
-        without_timer.note_heartbeat();
-        !self.is_finished(step) && without_timer.is_finished(step)
+    /// Whether a write after this pause would lengthen the rest, and is late enough to be a
+    /// heartbeat's. The pauses of one timer differ a little.
+    pub(crate) fn is_late(&self, pause: Duration) -> bool {
+        let is_prompt = pause <= self.settle_time.min(DEFAULT_SETTLE);
+        let is_known = pause <= self.longest_pause + BRIEF_REST;
+        !is_prompt && !is_known && pause * PAUSE_PERCENT / 100 > self.settle_time
     }
 
     /// The writes that were awaited do not belong to the events.
@@ -189,7 +190,7 @@ mod tests {
     use super::Next::{PublishAll, PublishOne, Wait};
     use super::*;
     use crate::completion::observation::Observation;
-    use crate::completion::simulation::Simulation;
+    use crate::completion::simulation::{Simulation, seconds};
     use crate::evidence::event::Process;
 
     const SETTLE: Duration = Duration::from_secs(6);
@@ -251,12 +252,27 @@ mod tests {
     fn a_timer_is_awaited_once_for_longer_than_it_has_taken() {
         let mut pacer = Pacer::new(SETTLE);
         pacer.learn(&writes(&[("outbox", 2), ("out", 1)]), Duration::from_secs(2));
-        assert!(!pacer.awaits_timer(&step(&[("outbox", 1)], 5000)));
-        assert!(pacer.awaits_timer(&step(&[("outbox", 1)], 6000)));
         assert_eq!(decide(&pacer, &step(&[("outbox", 1)], 19_000), 0), Wait);
         assert_eq!(decide(&pacer, &step(&[("outbox", 1)], 20_000), 0), PublishOne);
         pacer.learn(&writes(&[("outbox", 1)]), Duration::ZERO);
         assert_eq!(decide(&pacer, &step(&[("refusals", 1)], 6000), 0), PublishOne);
+    }
+
+    #[test]
+    fn each_write_that_would_lengthen_the_rest_of_a_slow_service_is_late() {
+        for (settle_s, longest_pause_s, pause_s, is_late) in [
+            (6, 2, 5, false),
+            (6, 2, 7, true),
+            (2, 2, 5, true),
+            (6, 14, 15, false),
+            (6, 14, 20, true),
+            (24, 0, 16, false),
+            (24, 0, 22, true),
+        ] {
+            let mut pacer = Pacer::new(seconds(settle_s));
+            pacer.learn(&writes(&[("orders", 1)]), seconds(longest_pause_s));
+            assert_eq!(pacer.is_late(seconds(pause_s)), is_late, "{pause_s} s in {pacer:?}");
+        }
     }
 
     #[test]

@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 
 use super::api::sender;
-use super::table_writes::{any_comes_to_rest, judged_tables, new_writes};
+use super::table_writes::{any_comes_to_rest, judged_tables, new_writes, wait_for_next_poll};
 use super::{groups, plain, schedule};
 use crate::checks::state::ownership::Ownership;
 use crate::checks::state::{StateSpec, footprints};
+use crate::completion::clock::Span;
 use crate::completion::limits::{BRIEF_REST, PAUSE_PERCENT, SERIAL_SILENCE};
 use crate::completion::observation::Observation;
 use crate::completion::rules::serial::{Next, Pacer, Step, Writes};
@@ -23,7 +24,6 @@ use crate::names::Role;
 use crate::names::event_id::event_id;
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;
-use crate::run::triggers::interaction;
 use crate::run::{feed, references, workload};
 use crate::wait::{self, PollOutcome};
 
@@ -123,6 +123,23 @@ struct Handling {
     has_late_writes: bool,
 }
 
+/// What came before a write.
+#[derive(Clone, Copy)]
+struct Delay {
+    length: Duration,
+    /// Whether the write was for an earlier event, which had seemed skipped.
+    is_for_earlier_event: bool,
+}
+
+/// Events that seemed skipped until a write.
+#[derive(Clone, Copy)]
+struct EarlierEvents {
+    /// Since the first of them was delivered.
+    delay: Duration,
+    /// Without ids, the write may be a heartbeat's instead.
+    have_ids: bool,
+}
+
 struct SerialRun<'a> {
     context: &'a UnitContext,
     spec: &'a StateSpec,
@@ -179,26 +196,22 @@ impl<'a> SerialRun<'a> {
             if context.progress().halt_reason().is_some() {
                 return Ok(None);
             }
-            let awaits_timer = self.pacer.awaits_timer(&step);
-            // A timer follows the clock, however busy the machine is.
-            let span = since_change.span(context);
-            let pause = if awaits_timer { span.elapsed } else { span.unstarved };
+            let pause = since_change.span(context);
             let (tables, writes) = self.read_writes(count).await?;
-            if awaits_timer && self.is_heartbeat(&step.writes, &writes, pause).await? {
-                self.pacer.note_heartbeat();
-                let next = self.pacer.decide(&step, since_publish.unstarved(context));
-                break (next, judged_tables(context, self.spec).await?);
-            }
             // The proxy does not recognise every delivery.
             let is_delivered = count_delivered(context) >= count || !writes.is_empty();
             if writes != step.writes {
-                if step.is_delivered {
-                    longest_pause = longest_pause.max(pause);
-                }
-                if let Some(delay) = self.note_late_writes(count).await? {
-                    has_late_writes = true;
-                    longest_pause = longest_pause.max(delay);
-                }
+                let Some(delay) = self.measure_delay(count, &step, &writes, pause).await? else {
+                    self.pacer.note_heartbeat();
+                    step.quiet = since_change.unstarved(context);
+                    step.rested = since_change.rested(context);
+                    // The time of the watch is no delay of a later write.
+                    since_change = Stopwatch::start(context);
+                    let next = self.pacer.decide(&step, since_publish.unstarved(context));
+                    break (next, judged_tables(context, self.spec).await?);
+                };
+                longest_pause = longest_pause.max(delay.length);
+                has_late_writes |= delay.is_for_earlier_event;
                 self.note_write();
             }
             if writes != step.writes || is_delivered != step.is_delivered {
@@ -254,20 +267,40 @@ impl<'a> SerialRun<'a> {
         Ok(next)
     }
 
-    /// Whether writes have ended a pause, and go on without another event.
-    async fn is_heartbeat(
-        &self,
-        before: &Writes,
-        after: &Writes,
-        pause: Duration,
-    ) -> Result<bool, EnvError> {
-        if before == after {
-            return Ok(false);
+    /// Takes the `writes` that have ended a pause in `step`. `None` if they are a heartbeat's.
+    async fn measure_delay(
+        &mut self,
+        count: usize,
+        step: &Step,
+        writes: &Writes,
+        pause: Span,
+    ) -> Result<Option<Delay>, EnvError> {
+        let earlier = self.take_earlier_events(count).await?;
+        // Until the event has a write or an ACK, the service evidently waits for a timer.
+        let seemed_done = step.is_acknowledged || !step.writes.is_empty();
+        let pause = if !step.is_delivered {
+            Duration::ZERO
+        } else if seemed_done && self.pacer.is_late(pause.unstarved) {
+            // A timer follows the clock, however busy the machine is.
+            pause.elapsed
+        } else {
+            pause.unstarved
+        };
+        let length = earlier.map_or(pause, |events| events.delay.max(pause));
+        let has_ids = earlier.is_some_and(|events| events.have_ids);
+        if seemed_done && !has_ids && self.pacer.is_late(length) {
+            let written = writes.keys().filter(|key| writes.get(*key) != step.writes.get(*key));
+            let labels = Vec::from_iter(written.cloned());
+            let rest = length * PAUSE_PERCENT / 100;
+            if !any_comes_to_rest(self.context, self.spec, labels, rest).await? {
+                return Ok(None);
+            }
         }
-        let written = after.keys().filter(|label| after.get(*label) != before.get(*label));
-        let labels = Vec::from_iter(written.cloned());
-        let rest = pause * PAUSE_PERCENT / 100;
-        Ok(!any_comes_to_rest(self.context, self.spec, labels, rest).await?)
+        if let Some(events) = earlier {
+            // This cannot wait for the footprint: after the last event, the run may end before it.
+            self.context.supervisor().observe(Observation::FootprintPause(events.delay));
+        }
+        Ok(Some(Delay { length, is_for_earlier_event: earlier.is_some() }))
     }
 
     /// The tables, and their writes since the `count`-th event was published.
@@ -282,8 +315,11 @@ impl<'a> SerialRun<'a> {
         Ok((tables, writes))
     }
 
-    /// If rows have appeared for events that seemed skipped, returns the longest delay.
-    async fn note_late_writes(&mut self, count: usize) -> Result<Option<Duration>, EnvError> {
+    /// The events that seemed skipped, if rows have now appeared for them.
+    async fn take_earlier_events(
+        &mut self,
+        count: usize,
+    ) -> Result<Option<EarlierEvents>, EnvError> {
         if self.unwritten.is_empty() {
             return Ok(None);
         }
@@ -294,9 +330,7 @@ impl<'a> SerialRun<'a> {
         let unnamed = self.first_unwritten.take().filter(|_| may_be_late);
         let deliveries = written.into_iter().filter_map(|event| self.unwritten.remove(event));
         let delay = deliveries.chain(unnamed).map(|since| since.unstarved(self.context)).max();
-        // This cannot wait for the footprint: after the last event, the run may end before that.
-        self.context.supervisor().observe(Observation::FootprintPause(delay.unwrap_or_default()));
-        Ok(delay)
+        Ok(delay.map(|delay| EarlierEvents { delay, have_ids: unnamed.is_none() }))
     }
 
     async fn snapshot(&self) -> Result<Vec<Table>, EnvError> {
@@ -351,13 +385,6 @@ fn finish_statements(context: &UnitContext, step: &Step) -> Footprint {
         .supervisor()
         .statement_log
         .finish(context.recorder.now_us().saturating_sub(wait::micros(idle)))
-}
-
-async fn wait_for_next_poll(context: &UnitContext, quiet: Duration) {
-    wait::sleep_until(Instant::now() + SERIAL_SILENCE).await;
-    if quiet > SERIAL_SILENCE {
-        interaction::wait_for_traffic(context).await;
-    }
 }
 
 fn count_delivered(context: &UnitContext) -> usize {

@@ -40,6 +40,14 @@ pub(super) fn new_writes(spec: &StateSpec, before: &[Table], after: &[Table]) ->
     after.iter().filter_map(count).collect()
 }
 
+/// A service that has been `quiet` for some time is not polled again until it sends something.
+pub(super) async fn wait_for_next_poll(context: &UnitContext, quiet: Duration) {
+    wait::sleep_until(Instant::now() + SERIAL_SILENCE).await;
+    if quiet > SERIAL_SILENCE {
+        interaction::wait_for_traffic(context).await;
+    }
+}
+
 /// Watches a service that gets no input, and returns whether its writes to any of the tables stop
 /// for `rest`. Those of a heartbeat never do.
 pub(super) async fn any_comes_to_rest(
@@ -52,8 +60,7 @@ pub(super) async fn any_comes_to_rest(
     let since_start = Stopwatch::start(context);
     let mut tables = judged_tables(context, spec).await?;
     while context.progress().halt_reason().is_none() {
-        wait::sleep_until(Instant::now() + SERIAL_SILENCE).await;
-        interaction::wait_for_traffic(context).await;
+        wait_for_next_poll(context, since_start.unstarved(context)).await;
         context.deadline.note_progress();
         let watched = since_start.unstarved(context);
         let earlier = std::mem::replace(&mut tables, judged_tables(context, spec).await?);
