@@ -16,7 +16,8 @@ const CHECK_MACHINE: &str = "run `ackproof doctor`; if it finds nothing, try a l
 const CORRECT_SERVICE: &str = "correct the service or its options; the report has its log";
 const CORRECT_SETUP: &str = "correct what failed, or lower --jobs if a request timed out";
 const USE_PROXIES: &str = "connect only to the addresses that ackproof passes, such as $BROKER";
-const COMPARE_MORE: &str = "check that each event has an effect that --ignore and --effects keep";
+const COMPARE_EFFECTS: &str =
+    "check that --ignore and --effects keep the events' effects, and ignore any heartbeat table";
 const RAISE_TIMEOUT: &str = "raise --timeout if the service is only slow; the report has its log";
 const SET_OPTION: &str = "set the option that the reason names, if any, and run again";
 
@@ -44,7 +45,7 @@ pub(super) fn explain(cell: &CellReport, notes: &NotesByCell) -> Explanation {
         _ if SetupFailure::of(cell).is_some() => ("the test could not be set up", usual_step),
         (Some(Ground::UnusableService(_)), _) => ("the service cannot be tested", CORRECT_SERVICE),
         (Some(Ground::ProxyBypass(_)), _) => ("faults cannot reach the service", USE_PROXIES),
-        (Some(Ground::UnnoticedLoss(_)), _) => ("a lost event would go unnoticed", COMPARE_MORE),
+        (Some(Ground::UnnoticedLoss(_)), _) => ("a lost event would go unnoticed", COMPARE_EFFECTS),
         (_, Some(Cause::FaultNotLanded)) => ("the fault was not confirmed", RUN_ALONE),
         (_, Some(Cause::Deadline)) => ("the service did not finish in time", RAISE_TIMEOUT),
         (Some(Ground::UndecidedCheck(_)), _) => ("the result cannot be judged", SET_OPTION),
