@@ -124,6 +124,9 @@ limits! {
     /// The events that the fault-free runs of a large volume get at a time. It is below the size of
     /// the usual buffers.
     GROUP_EVENTS: usize = 50;
+    /// The writes to one table for each event that can extend the deadline. A job's row is added,
+    /// claimed and completed.
+    PROGRESS_WRITES: u32 = 3;
     /// Requests and redeliveries without a new event, after which computing is not work.
     RETRY_LOOP: usize = 50;
     /// A log line with one of these reports an error, unless its level is INFO, DEBUG or TRACE.

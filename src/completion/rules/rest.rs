@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use crate::completion::clock::Span;
 use crate::completion::decision::{Decision, Wait};
-use crate::completion::limits::{BACKGROUND_WORK, BRIEF_REST, PAUSE_PERCENT, SERIAL_BUDGET};
+use crate::completion::limits::{
+    BACKGROUND_WORK, BRIEF_REST, GROUP_EVENTS, PAUSE_PERCENT, PROGRESS_WRITES, SERIAL_BUDGET,
+};
 use crate::completion::tracker::Status;
 use crate::evidence::event::decision::{Finish, GiveUp, Work};
 
@@ -64,6 +66,13 @@ pub(crate) fn is_idle(status: &Status, settle_time: Duration) -> bool {
 /// ready when the brief rest ends.
 pub(crate) fn is_snapshot_due(quiet: Span) -> bool {
     quiet.unstarved >= BRIEF_REST / 2
+}
+
+/// How far a service has got with its `events`, from the writes to each table. The result has an
+/// upper bound, so a timer that never stops cannot keep a unit running.
+pub(crate) fn written_groups(writes_by_table: impl Iterator<Item = u64>, events: u32) -> u64 {
+    let most_writes = u64::from(events) * u64::from(PROGRESS_WRITES);
+    writes_by_table.map(|writes| writes.min(most_writes) / GROUP_EVENTS as u64).sum()
 }
 
 /// A period without a write.
@@ -186,6 +195,15 @@ mod tests {
         service.rest(25);
         let status = service.status();
         assert!(!is_idle(&status, settle_time(&status, DEFAULT_SETTLE)));
+    }
+
+    #[test]
+    fn a_backlog_gets_further_with_each_group_but_an_endless_counter_does_not() {
+        let groups = |writes: [u64; 2], events| written_groups(writes.into_iter(), events);
+        assert_eq!(groups([2000, 1549], 2000), groups([2000, 1500], 2000));
+        assert!(groups([2000, 1550], 2000) > groups([2000, 1500], 2000));
+        assert_eq!(groups([2000, 90_000], 2000), groups([2000, 6000], 2000));
+        assert_eq!(groups([10, 90_000], 10), 0);
     }
 
     #[test]

@@ -9,9 +9,9 @@ use super::{learned_settle_time, timers};
 use crate::checks::state::StateSpec;
 use crate::checks::state::dead_letters::diverted_events;
 use crate::completion::decision::Decision;
-use crate::completion::limits::{BACKGROUND_WORK, LONGEST_PAUSE, SLOWNESS_FACTOR};
+use crate::completion::limits::{BACKGROUND_WORK, LONGEST_PAUSE, SLOWNESS_FACTOR, STORE_TIMEOUT};
 use crate::completion::rules::pending::{Circumstances, Pause, Review};
-use crate::completion::rules::rest::{Rest, Resumption, is_snapshot_due};
+use crate::completion::rules::rest::{Rest, Resumption, is_snapshot_due, written_groups};
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -21,7 +21,7 @@ use crate::run::activity::{self, Stopwatch};
 use crate::run::context::{UnitContext, abort};
 use crate::run::subjects::service::api::{attribution, sender};
 use crate::run::subjects::service::pipeline::{has_unknown_service, subscriptions};
-use crate::run::subjects::service::table_writes::latest_changes;
+use crate::run::subjects::service::table_writes::{judged_tables, latest_changes};
 use crate::run::supervisor::note_decision;
 use crate::run::triggers::interaction;
 use crate::run::user_data;
@@ -245,18 +245,38 @@ impl<'a> Finishing<'a> {
     }
 
     async fn wait_for_rest(&self) -> Result<Option<Finish>, EnvError> {
-        let deadline = self.deadline_after(self.rest().settle_time * SLOWNESS_FACTOR);
-        let condition = "the service to stop writing";
-        let waited = wait::until(condition, deadline, POLL_INTERVAL, || self.poll_rest()).await;
-        waited.map_err(|timeout| {
-            match self.rest().at_deadline(&self.context.supervisor().status()) {
-                GiveUp::StillWriting => {
-                    note_decision(self.context, &Decision::GiveUp(GiveUp::StillWriting));
-                    EnvError::new("settle", timeout)
-                }
-                reason => self.give_up(reason),
+        let context = self.context;
+        let mut earlier_groups = 0;
+        let timeout = loop {
+            let deadline = self.deadline_after(self.rest().settle_time * SLOWNESS_FACTOR);
+            let condition = "the service to stop writing";
+            let waited = wait::until(condition, deadline, POLL_INTERVAL, || self.poll_rest()).await;
+            let timeout = match waited {
+                Ok(reason) => return Ok(reason),
+                Err(timeout) => timeout,
+            };
+            // Background work on a large volume takes as long as the machine needs.
+            let groups = self.count_written_groups().await;
+            if groups <= earlier_groups {
+                break timeout;
             }
-        })
+            earlier_groups = groups;
+            context.deadline.note_milestone();
+        };
+        match self.rest().at_deadline(&context.supervisor().status()) {
+            GiveUp::StillWriting => {
+                note_decision(context, &Decision::GiveUp(GiveUp::StillWriting));
+                Err(EnvError::new("settle", timeout))
+            }
+            reason => Err(self.give_up(reason)),
+        }
+    }
+
+    /// Tables that cannot be read show no progress.
+    async fn count_written_groups(&self) -> u64 {
+        let reading = tokio::time::timeout(STORE_TIMEOUT, judged_tables(self.context, self.spec));
+        let Ok(Ok(tables)) = reading.await else { return 0 };
+        written_groups(tables.iter().map(|table| table.writes), self.context.unit.workload.events)
     }
 
     async fn poll_rest(&self) -> PollOutcome<Option<Finish>> {
