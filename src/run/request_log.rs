@@ -133,6 +133,13 @@ impl RequestLog {
         }
     }
 
+    /// Notes that the services have had no work since this time.
+    pub(super) fn note_rest(&self, since_us: u64) {
+        for Entry { observed, .. } in self.0.lock().entries.values_mut() {
+            observed.is_sent_at_rest |= observed.last_us > since_us;
+        }
+    }
+
     pub(super) fn take_interactions(&self) -> Vec<ObservedInteraction> {
         let entries = std::mem::take(&mut self.0.lock().entries);
         let is_distinct = |observed: &&ObservedInteraction| {
@@ -160,6 +167,7 @@ impl Entry {
             last_us: 0,
             start_ups: 0,
             after_rejoin: 0,
+            is_sent_at_rest: false,
         };
         Self { observed, first_event: None, events_seen: 0, starting: BTreeSet::new() }
     }
@@ -211,6 +219,21 @@ mod tests {
         let deletes = log.take_interactions().pop().expect("an interaction");
         assert_eq!((deletes.requests, deletes.has_ids), (2, false));
         assert_eq!(Vec::from_iter(deletes.requests_by_event), [(String::from("e-0001"), 1)]);
+    }
+
+    #[test]
+    fn only_a_request_after_the_end_of_the_work_is_sent_at_rest() {
+        let process = Process { worker: String::from("relay"), incarnation: 1 };
+        let write = Interaction::any("relay", Dependency::Database, Operation::Write);
+        for (request_us, is_sent_at_rest) in [(4, false), (6, true)] {
+            let log = RequestLog::default();
+            log.note_working(&process);
+            log.count(&process, &write, &[], request_us);
+            log.note_rest(5);
+            // A flush at shutdown.
+            log.count(&process, &write, &[], 9);
+            assert_eq!(log.take_interactions()[0].is_sent_at_rest, is_sent_at_rest);
+        }
     }
 
     #[test]

@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::checks::state::check_ins;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::interaction::ObservedInteraction;
@@ -21,8 +20,8 @@ pub(super) struct Step {
     pub has_ids: bool,
     /// The events for which a fault can expect it.
     pub events: BTreeSet<u32>,
-    /// Whether every run had at least one request for each event, and equally many. The number of
-    /// polls and batches varies.
+    /// Whether every run had at least one request for each event, equally many, and none at rest.
+    /// The number of batches varies.
     pub is_per_event: bool,
 }
 
@@ -81,7 +80,6 @@ impl Observation {
         let runs: Vec<_> = histories.iter().map(during_work).collect();
         let all = histories.iter().flat_map(interactions).map(|observed| &observed.interaction);
         let last_events = histories.last().map(last_event_of_each_key).unwrap_or_default();
-        let check_in_tables = histories.first().map(check_ins::tables).unwrap_or_default();
         let mut observation = Self::default();
         let mut timed_steps = Vec::new();
         for interaction in BTreeSet::from_iter(all) {
@@ -100,7 +98,7 @@ impl Observation {
             if runs.len() > 2 {
                 runs_with_it.reverse();
             }
-            let steps = steps_of(&runs_with_it, events, &last_events, &check_in_tables);
+            let steps = steps_of(&runs_with_it, events, &last_events);
             if steps.is_empty() {
                 observation.irregular.insert(interaction.clone());
             }
@@ -131,7 +129,6 @@ fn steps_of(
     runs: &[&ObservedInteraction],
     workload_events: u32,
     last_events: &BTreeSet<u32>,
-    check_in_tables: &BTreeSet<String>,
 ) -> Vec<(u64, Step)> {
     let Some(first) = runs.first() else { return Vec::new() };
     if runs.iter().any(|run| may_be_heartbeat(run, workload_events)) {
@@ -141,8 +138,8 @@ fn steps_of(
     let has_steady_count = runs
         .iter()
         .all(|run| run.requests == first.requests && run.requests + 1 >= workload_events);
-    // Runs that end together also have equally many heartbeats.
-    let is_per_event = has_steady_count && !check_in_tables.contains(&first.interaction.object);
+    // Runs that end together also have equally many polls and heartbeats.
+    let is_per_event = has_steady_count && !runs.iter().any(|run| run.is_sent_at_rest);
     let has_ids = first.has_ids;
     let may_coalesce = has_ids
         && !matches!(first.interaction.operation, Operation::Deliver | Operation::Acknowledge)
@@ -209,13 +206,14 @@ mod tests {
             last_us: 2,
             start_ups: 0,
             after_rejoin: 0,
+            is_sent_at_rest: false,
         }
     }
 
     /// The events of each step.
     fn steps(has_ids: bool, runs: [(u32, [u32; 3]); 2]) -> Vec<Vec<u32>> {
         let runs = runs.map(|run| observed(has_ids, run));
-        let steps = steps_of(&runs.each_ref(), 3, &BTreeSet::from([3]), &BTreeSet::new());
+        let steps = steps_of(&runs.each_ref(), 3, &BTreeSet::from([3]));
         steps.into_iter().map(|(_, step)| Vec::from_iter(step.events)).collect()
     }
 
@@ -229,10 +227,9 @@ mod tests {
 
     #[test]
     fn a_heartbeat_is_one_step_of_background_work_even_if_the_runs_agree_on_its_count() {
-        let mut run = observed(false, (18, [1, 1, 1]));
-        run.interaction.object = String::from("nodes");
-        let check_in_tables = BTreeSet::from([String::from("nodes")]);
-        let steps = steps_of(&[&run, &run], 3, &BTreeSet::new(), &check_in_tables);
+        let short_run = observed(false, (18, [1, 1, 1]));
+        let resting_run = ObservedInteraction { is_sent_at_rest: true, ..short_run.clone() };
+        let steps = steps_of(&[&short_run, &resting_run], 3, &BTreeSet::new());
         assert_eq!(Vec::from_iter(steps.iter().map(|(_, step)| step.belongs_to(1))), [false]);
     }
 

@@ -26,6 +26,9 @@ pub struct ObservedInteraction {
     /// The requests of restarted processes that had joined their Kafka group.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) after_rejoin: u32,
+    /// Whether it went on after the service had finished its work, as a poll or a heartbeat does.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_sent_at_rest: bool,
 }
 
 fn is_zero(count: &u32) -> bool {

@@ -9,7 +9,9 @@ use super::{learned_settle_time, timers};
 use crate::checks::state::StateSpec;
 use crate::checks::state::dead_letters::diverted_events;
 use crate::completion::decision::Decision;
-use crate::completion::limits::{BACKGROUND_WORK, LONGEST_PAUSE, SLOWNESS_FACTOR, STORE_TIMEOUT};
+use crate::completion::limits::{
+    BACKGROUND_WORK, BRIEF_REST, LONGEST_PAUSE, SLOWNESS_FACTOR, STORE_TIMEOUT,
+};
 use crate::completion::rules::pending::{Circumstances, Pause, Review};
 use crate::completion::rules::rest::{Rest, Resumption, is_snapshot_due, written_groups};
 use crate::env::EnvError;
@@ -156,7 +158,16 @@ impl<'a> Finishing<'a> {
     pub(super) async fn run(&self) -> Result<(), EnvError> {
         self.wait_for_end().await?;
         timers::record_late_effects(self.context, self.spec, &self.quiet().earlier_pauses);
+        self.note_requests_at_rest();
         Ok(())
+    }
+
+    fn note_requests_at_rest(&self) {
+        let Some(proxies) = self.context.proxies() else { return };
+        // A handler's last requests can follow its last write.
+        let rest = self.quiet().since.elapsed().saturating_sub(BRIEF_REST);
+        let now_us = self.context.recorder.now_us();
+        proxies.requests.note_rest(now_us.saturating_sub(wait::micros(rest)));
     }
 
     async fn wait_for_end(&self) -> Result<(), EnvError> {
