@@ -62,11 +62,23 @@ pub(super) fn start_up_time(history: &History, worker: &str) -> Option<Duration>
 /// service has a table that it does not write.
 pub(super) fn may_add_keys(serial: &History) -> bool {
     let mut first_writes = footprints::of(serial).take(1).flat_map(|footprint| &footprint.tables);
-    let is_seeded = first_writes.any(|table| table.rows.is_some_and(|rows| rows.changed > 0));
+    let is_seeded = first_writes.any(|table| {
+        table.rows.is_some_and(|rows| rows.changed > 0) && !is_shared_row(serial, &table.label)
+    });
     let mut tables = recorded_tables(serial).filter(|table| table.kind == TableKind::Database);
     let has_other_table = tables.any(|table| table.writes == 0);
     let is_set_up = serial.global_events().any(|event| matches!(event, Event::SetUp { .. }));
     !is_seeded && !has_other_table && !is_set_up
+}
+
+/// Whether several keys share a table's only row, such as an offset, a lock or a counter.
+fn is_shared_row(serial: &History, label: &str) -> bool {
+    let keys = BTreeSet::from_iter(serial.planned_events().map(|event| &event.key));
+    let mut tables = recorded_tables(serial).filter(|table| table.label() == label);
+    let has_one_row = tables.any(|table| {
+        table.seed.is_none() && table.rows.as_ref().is_some_and(|rows| rows.len() == 1)
+    });
+    has_one_row && keys.len() > 1
 }
 
 /// Whether rows have the runner's id of their event, and not only one that an API generates.
@@ -129,6 +141,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::evidence::event::PlannedEvent;
     use crate::evidence::event::table::{Row, Table};
 
     fn history(events: &[Value]) -> History {
@@ -185,6 +198,36 @@ mod tests {
         ]);
         assert!(partly_reached(&serial, 1).is_empty());
         assert_eq!(Vec::from_iter(partly_reached(&serial, 2)), ["billing"]);
+    }
+
+    #[test]
+    fn a_row_that_all_keys_change_is_no_seed_for_them() {
+        for (keys, rows, may_add) in [(2, 1, true), (2, 2, false), (1, 1, false)] {
+            let planned = |key: u32| {
+                let event = PlannedEvent {
+                    event: event_id(key),
+                    key: format!("k-{key}"),
+                    payload_sha256: String::new(),
+                    properties: Default::default(),
+                    poison: false,
+                    marked: false,
+                    amount: None,
+                };
+                json!({"planned": event})
+            };
+            let rows = Some(vec![Row::default(); rows]);
+            let table = Table { name: "t".into(), writes: 2, rows, ..Table::default() };
+            let mut events = Vec::from_iter((1..=keys).map(planned));
+            events.push(json!({"footprint": {
+                "event": "e-0001", "began_us": 0, "ended_us": 0, "longest_pause_us": 0,
+                "tables": [{
+                    "label": "t", "kind": "database", "writes": 1,
+                    "rows": {"added": 0, "changed": 1, "removed": 0},
+                }],
+            }}));
+            events.push(json!({"table": table}));
+            assert_eq!(may_add_keys(&history(&events)), may_add, "{keys} keys");
+        }
     }
 
     #[test]
