@@ -225,7 +225,8 @@ impl Diagnosed<'_> {
 
     fn settle_hint(&self) -> Option<String> {
         let is_lost = self.diagnosis.symptom == Symptom::Lost;
-        (is_lost && self.scenario.changes.was_still_polling).then(|| {
+        let is_deleted = self.diagnosis.cause.as_ref().is_some_and(|cause| cause.has_deleted_job());
+        (is_lost && !is_deleted && self.scenario.changes.was_still_polling).then(|| {
             format!(
                 "The service still polled its database. If a job is only waiting for its lease to \
                  expire, raise {}.",

@@ -16,6 +16,15 @@ pub(super) fn dequeue(steps: &[Step]) -> Option<&Step> {
     })
 }
 
+impl LikelyCause {
+    /// Whether the event's queued row is gone, and has not moved to another table.
+    pub(crate) fn has_deleted_job(&self) -> bool {
+        dequeue(&self.steps).is_some_and(|mark| {
+            mark.changes().iter().all(|change| change.kind == ChangeKind::Delete)
+        })
+    }
+}
+
 pub(super) fn queued_work(case: &Case<'_>) -> Option<LikelyCause> {
     let Some(mark) = dequeue(case.steps) else { return skipped_by_cursor(case) };
     let work: Vec<&Step> = case.steps.iter().filter(|step| step.is_work()).collect();

@@ -228,6 +228,15 @@ fn a_claim_that_outlives_its_process_is_an_early_mark() {
 }
 
 #[test]
+fn a_claimed_job_may_wait_for_its_lease_but_a_deleted_one_cannot() {
+    for (change, is_deleted) in [("update", false), ("delete", true)] {
+        let history = history(&format!("a deliver 2, a commit 2 jobs, a {change} 2 jobs"));
+        let cause = LikelyCause::new(MarkedBeforeWork, &Trace::new(&history, &WORKERS, &[]), EVENT);
+        assert_eq!(cause.has_deleted_job(), is_deleted, "{change}");
+    }
+}
+
+#[test]
 fn the_consumer_is_not_blamed_for_its_relay() {
     let output = || copies(TableKind::Output, "out", 0);
     let refused = "a commit 2 outbox, a ack 2, relay error-publish 2, relay delete 2 outbox";
