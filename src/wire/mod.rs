@@ -36,7 +36,7 @@ pub(crate) use error::possible_error;
 pub(crate) use event_filter::EventFrameFilter;
 pub use event_index::EventIndex;
 pub(crate) use kafka::api_name as kafka_api_name;
-pub(crate) use kafka::group_timeouts_ms;
+pub(crate) use kafka::{group_member_id, group_timeouts_ms};
 use operation::InterceptedFrame;
 pub use postgres::SqlError;
 pub(crate) use postgres::changes_schema;

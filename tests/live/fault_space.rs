@@ -4,18 +4,31 @@
 use serde_json::{Value, json};
 
 use super::consumers::run_with_python;
-use super::try_and_chaos::{expect_cell, run_and_verify};
+use super::try_and_chaos::{expect_cell, run_line, verified_cells};
+use crate::binary::CliOutput;
 
 /// The fault kinds that need a service. These tests or `systems` confirm each in a passing cell.
 pub(super) const SERVICE_FAULT_KINDS: [&str; 6] =
     ["interaction", "outage", "handover", "http", "republish", "rolling_restart"];
 
 fn try_program(options: &str, program: &str, exit_code: i32) -> Vec<Value> {
+    verified_cells(&run_program(options, program), exit_code)
+}
+
+fn run_program(options: &str, program: &str) -> CliOutput {
     let directory = "fixtures/services/faults";
     let message = r#"{"id":"{event}","customer":"{key}","cents":{amount},"version":{integer}}"#;
     let service = format!("--schema {directory}/schema.sql --message {message}");
     let command = format!("python3 -B {directory}/{program}");
-    run_and_verify(&format!("try {options} --settle 1 {service} -- {command}"), exit_code)
+    run_line(&format!("try {options} --settle 1 {service} -- {command}"), &[])
+}
+
+/// How many members each eviction has removed from a Kafka group.
+fn evicted_members(output: &CliOutput, cell: &Value) -> Vec<u64> {
+    let path = cell["histories"][0]["path"].as_str().expect("a path");
+    let history = std::fs::read_to_string(output.path("out").join(path)).expect("a history");
+    let records = history.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
+    records.filter_map(|record| record["event"]["evicted"]["members"].as_u64()).collect()
 }
 
 fn state_observation(cell: &Value) -> &str {
@@ -31,7 +44,8 @@ fn a_service_that_dead_letters_passes_after_a_redrive() {
         forbidden-delivery,traffic-log,traffic-rolling-restart";
     // The default outage outlasts the program's attempts on a busy machine too.
     let options = format!("--broker kafka --dlq {{topic}}-dlq --only {only}");
-    let cells = try_program(&options, "policies.py dlq-topic fixed", 0);
+    let output = run_program(&options, "policies.py dlq-topic fixed");
+    let cells = verified_cells(&output, 0);
     expect_cell(&cells, "try/commit-fails", "pass", &["interaction"]);
     expect_cell(&cells, "try/ack-refused", "pass", &["interaction"]);
     expect_cell(&cells, "try/replay", "pass", &["admin"]);
@@ -39,7 +53,9 @@ fn a_service_that_dead_letters_passes_after_a_redrive() {
     expect_cell(&cells, "try/failing-then-sigterm", "pass", &["interaction"]);
     expect_cell(&cells, "try/forbidden-delivery", "pass", &["interaction"]);
     expect_cell(&cells, "try/traffic-log", "pass", &[]);
-    expect_cell(&cells, "try/traffic-rolling-restart", "pass", &["rolling_restart"]);
+    let rolled = expect_cell(&cells, "try/traffic-rolling-restart", "pass", &["rolling_restart"]);
+    // The program dies of SIGTERM. Its running peer must stay in the group.
+    assert_eq!(evicted_members(&output, rolled), [1, 1]);
     let dead_lettered = expect_cell(&cells, "try/keeps-failing", "pass", &["interaction"]);
     assert!(
         state_observation(dead_lettered).contains("e-0002 went to the DLQ"),

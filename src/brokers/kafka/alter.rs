@@ -49,7 +49,7 @@ impl KafkaObserver {
         let failed = |error: RequestError| broker_error("rewind a group", &error);
         for group in names.destinations.values() {
             // A consumer that was stopped may not have left its group.
-            members::evict(&self.bootstrap, group).await.map_err(failed)?;
+            members::evict(&self.bootstrap, group, &[]).await.map_err(failed)?;
             offsets::commit_initial(&self.bootstrap, group, topic, partitions)
                 .await
                 .map_err(failed)?;

@@ -13,10 +13,15 @@ use super::request::{RequestError, send_request};
 use super::version::{api_versions, offers};
 
 /// Returns how many members the coordinator removed.
-pub(crate) async fn evict(bootstrap: &str, group: &str) -> Result<u32, RequestError> {
+pub(crate) async fn evict(
+    bootstrap: &str,
+    group: &str,
+    spared_ids: &[String],
+) -> Result<u32, RequestError> {
     let group = GroupId(group.to_owned().into());
     let address = find_coordinator(bootstrap, &group).await?;
-    let members = list_members(&address, &group).await?;
+    let mut members = list_members(&address, &group).await?;
+    members.retain(|member| spared_ids.iter().all(|id| id != member.member_id.as_str()));
     if members.is_empty() {
         return Ok(0);
     }

@@ -112,6 +112,12 @@ pub(crate) fn group_timeouts_ms(request: &[u8]) -> Option<Vec<u32>> {
     names::group_timeouts_ms(api, rest)
 }
 
+/// The id by which a member of a consumer group names itself in a request.
+pub(crate) fn group_member_id(request: &[u8]) -> Option<String> {
+    let (api, _, rest) = split_request(request)?;
+    names::member_id(api, rest)
+}
+
 /// A request's API, its correlation id, and the bytes that follow the id.
 fn split_request(frame: &[u8]) -> Option<(Api, u32, &[u8])> {
     let mut rest = frame.get(4..)?;

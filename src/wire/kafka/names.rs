@@ -107,6 +107,18 @@ pub(super) fn group_timeouts_ms(api: Api, rest: &[u8]) -> Option<Vec<u32>> {
     timeouts.into_iter().map(|ms| u32::try_from(ms).ok()).collect()
 }
 
+/// Empty in the first heartbeat of version 0, to which the coordinator responds with an id.
+pub(super) fn member_id(api: Api, rest: &[u8]) -> Option<String> {
+    let body = &mut BodyReader::of_request(api, rest)?;
+    body.string()?; // group
+    match (api.key, api.version) {
+        (api::SYNC_GROUP, 0..=5) => body.skip(4)?, // generation
+        (api::CONSUMER_GROUP_HEARTBEAT, 0..=1) => {}
+        _ => return None,
+    }
+    body.string().map(lossy_string)
+}
+
 /// Only the first heartbeat, and one after a change, has the subscription.
 fn heartbeat(body: &mut BodyReader<'_>) -> Option<Vec<NameUse>> {
     let group = lossy_string(body.string()?);
@@ -253,6 +265,25 @@ mod tests {
         let routine = ConsumerGroupHeartbeatRequest::default().with_rebalance_timeout_ms(-1);
         assert_eq!(timeouts(&routine, 1), None);
         assert_eq!(timeouts(&routine.with_rebalance_timeout_ms(9000), 1), Some(vec![9000]));
+    }
+
+    #[test]
+    fn a_member_names_itself_in_both_group_protocols() {
+        fn member<R: Request>(request: &R, version: i16) -> Option<String> {
+            let mut frame = Vec::new();
+            RequestHeader::default().encode(&mut frame, R::header_version(version)).unwrap();
+            request.encode(&mut frame, version).unwrap();
+            let parse = |end: usize| member_id(Api { key: R::KEY, version }, &frame[8..end]);
+            (8..frame.len()).for_each(|end| drop(parse(end)));
+            parse(frame.len())
+        }
+        let sync = kafka_protocol::messages::SyncGroupRequest::default().with_group_id(billing());
+        for version in 0..=5 {
+            assert_eq!(member(&sync.clone().with_member_id("m-1".into()), version).unwrap(), "m-1");
+        }
+        let heartbeat = ConsumerGroupHeartbeatRequest::default().with_group_id(billing());
+        assert_eq!(member(&heartbeat.with_member_id("m-2".into()), 1).unwrap(), "m-2");
+        assert_eq!(member(&JoinGroupRequest::default(), 9), None);
     }
 
     #[test]

@@ -30,6 +30,7 @@ const JOIN_REQUESTS: [&str; 4] = [
     "StreamsGroupHeartbeatRequest",
 ];
 const JOIN_GROUP: &str = "JoinGroupRequest";
+const SYNC_GROUP: &str = "SyncGroupRequest";
 const SYNC_GROUP_RESPONSE: &str = "SyncGroupResponse";
 const OFFSET_COMMITS: [&str; 2] = ["OffsetCommitRequest", "TxnOffsetCommitRequest"];
 const OFFSET_FETCH: &str = "OffsetFetchRequest";
@@ -92,6 +93,8 @@ struct State {
     /// Processes that have asked to join their Kafka group or Pulsar subscription.
     applicants: BTreeSet<Process>,
     group_members: BTreeSet<Process>,
+    /// A process has one for each of its Kafka consumers, and a new one after an eviction.
+    member_ids: BTreeMap<String, Process>,
     /// Processes whose latest request to join has not led to an assignment yet.
     unassigned: BTreeSet<Process>,
     rebalances: BTreeMap<Process, RebalanceStage>,
@@ -127,6 +130,12 @@ impl Consumption {
 
     pub(super) fn has_joined(&self, process: &Process) -> bool {
         self.0.lock().group_members.contains(process)
+    }
+
+    pub(super) fn member_ids(&self, processes: &[Process]) -> Vec<String> {
+        let state = self.0.lock();
+        let members = state.member_ids.iter().filter(|(_, owner)| processes.contains(owner));
+        members.map(|(id, _)| id.clone()).collect()
     }
 
     pub(super) fn has_asked_to_join(&self, process: &Process) -> bool {
@@ -174,7 +183,7 @@ impl Consumption {
 pub(super) fn observes(kind: &str) -> bool {
     let is_join = JOIN_REQUESTS.contains(&kind) || JOIN_RESPONSES.contains(&kind);
     is_join
-        || [OFFSET_FETCH, SUBSCRIBE, HEARTBEAT_RESPONSE].contains(&kind)
+        || [SYNC_GROUP, OFFSET_FETCH, SUBSCRIBE, HEARTBEAT_RESPONSE].contains(&kind)
         || kind_matches(kind, ACK)
 }
 
@@ -182,6 +191,10 @@ pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
     let consumption = &context.supervisor().consumption;
     if JOIN_REQUESTS.contains(&frame.kind.as_str()) && !consumption.has_asked_to_join(process) {
         record_timeouts(context, process, frame);
+    }
+    let may_name_member = frame.kind == SYNC_GROUP || JOIN_REQUESTS.contains(&frame.kind.as_str());
+    if may_name_member && let Some(id) = wire::group_member_id(&frame.bytes) {
+        consumption.0.lock().member_ids.insert(id, process.clone());
     }
     consumption.0.lock().follow_rebalance(process, frame);
     let activity = match frame.kind.as_str() {

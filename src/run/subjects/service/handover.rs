@@ -23,23 +23,37 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Empties the Kafka groups that a service has joined. Returns the number of removed members.
 pub(in crate::run) async fn evict(context: &UnitContext, worker: &str) -> u32 {
+    evict_except(context, worker, &[]).await
+}
+
+/// Removes only the members that a service's exited processes have left behind.
+pub(super) async fn evict_exited(context: &UnitContext, worker: &str) {
+    let running = Vec::from_iter(context.services().running());
+    evict_except(context, worker, &context.supervisor().consumption.member_ids(&running)).await;
+}
+
+async fn evict_except(context: &UnitContext, worker: &str, spared_ids: &[String]) -> u32 {
     let mut members = 0;
     let owns_broker = context.unit.has_fixed_names() || super::topics::is_discovery(context);
     for group in context.supervisor().requested_groups(worker) {
         if owns_broker || group.contains(&context.name_prefix()) {
-            members += evict_group(context, group).await;
+            members += remove_members(context, group, spared_ids).await;
         }
     }
     members
 }
 
-/// Removes the members of a Kafka group. If that fails, their sessions expire. On an existing
-/// cluster, any other group than the unit's may have the user's own members, and is left alone.
 pub(in crate::run) async fn evict_group(context: &UnitContext, group: String) -> u32 {
+    remove_members(context, group, &[]).await
+}
+
+/// Removes members of a Kafka group. If that fails, their sessions expire. On an existing cluster,
+/// any other group than the unit's may have the user's own members, and is left alone.
+async fn remove_members(context: &UnitContext, group: String, spared_ids: &[String]) -> u32 {
     if context.unit.broker != BrokerKind::Kafka || !context.may_use(&group) {
         return 0;
     }
-    match members::evict(&context.kafka_observer_url(), &group).await {
+    match members::evict(&context.kafka_observer_url(), &group, spared_ids).await {
         Ok(0) => {}
         Ok(members) => {
             context.recorder.record(Event::Evicted { group, members });

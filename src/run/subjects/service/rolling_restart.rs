@@ -85,7 +85,7 @@ async fn replace(
     }
     // A member that has not left its group would keep its partitions until its session expires.
     if context.progress().exit_status(&process) != Some(Exit::Code(0)) {
-        handover::evict(context, &spec.worker).await;
+        handover::evict_exited(context, &spec.worker).await;
     }
     // A standby never fetches, so it would not count as ready.
     tokio::select! {
