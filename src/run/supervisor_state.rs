@@ -30,6 +30,7 @@ pub(super) struct SupervisorState {
     /// Held while a fault of the current phase is active.
     pub outage: AsyncMutex<()>,
     pub consumption: service::consumption::Consumption,
+    pub fetch_starts: service::stored_offsets::FetchStarts,
     pub backlog: service::stall::BacklogWatch,
     pub completeness: service::quiescence::Completeness,
     pub writes: service::table_writes::PolledWrites,

@@ -58,6 +58,8 @@ pub(crate) struct Meaning {
     /// Whether it only sets, releases or rolls back to a savepoint.
     pub is_savepoint: bool,
     pub names: Vec<NameUse>,
+    /// In a Kafka fetch. An incremental one has only the partitions whose offset has changed.
+    pub fetch_offsets: Vec<FetchOffset>,
     /// The query that it runs.
     pub sql: Option<SqlText>,
     /// A store's request as one line without values, such as `INCRBY units:* ?`.
@@ -70,6 +72,14 @@ pub(crate) struct Meaning {
     pub commits_rows: bool,
     /// Whether it is a store's DDL, which may wait for the transactions of other connections.
     pub changes_schema: bool,
+}
+
+/// The offset from which a Kafka client asks for the records of a partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct FetchOffset {
+    pub topic: String,
+    pub partition: i32,
+    pub offset: i64,
 }
 
 /// How a store reports that work has not taken effect.

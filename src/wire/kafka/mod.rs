@@ -33,7 +33,7 @@ use super::{Direction, Dissector, ParsedFrame};
 use crate::names::ACK;
 use crate::names::client_setting::ClientSetting;
 use crate::names::interaction::Operation;
-use crate::wire::operation::{Exchange, FrameOperation, Meaning, Side, Status};
+use crate::wire::operation::{Exchange, FetchOffset, FrameOperation, Meaning, Side, Status};
 
 /// Bounds the state of a connection. Some requests never get a response (`Produce` with `acks=0`).
 const PENDING_MAX: usize = 1 << 14;
@@ -136,14 +136,9 @@ impl KafkaDissector {
         let mut transactional_id = String::new();
         let mut operations = Vec::new();
         let mut commits_transaction = false;
+        let mut fetch_offsets = Vec::new();
         match api.key {
-            FETCH => {
-                if self.fetch_offsets.len() > PENDING_MAX {
-                    self.fetch_offsets.clear();
-                }
-                let offsets = body::fetch_offsets(api, rest, index).unwrap_or_default();
-                self.fetch_offsets.extend(offsets);
-            }
+            FETCH => fetch_offsets = self.note_fetch(api, rest, index),
             PRODUCE => {
                 operations = body::publishes(api, rest, index).unwrap_or_default();
                 events.extend(operations.iter().flat_map(|publish| publish.events.clone()));
@@ -176,6 +171,7 @@ impl KafkaDissector {
         }
         let side = operations.first().map_or(Side::Request, |operation| operation.side);
         let mut meaning = meaning_of(api, side, Status::Unknown, operations.clone());
+        meaning.fetch_offsets = fetch_offsets;
         meaning.names = names::of_request(api, rest, index).unwrap_or_default();
         meaning.names.extend(commits.iter().map(names::of_commit));
         let request =
@@ -192,6 +188,16 @@ impl KafkaDissector {
             resources,
             meaning,
         })
+    }
+
+    fn note_fetch(&mut self, api: Api, rest: &[u8], index: &EventIndex) -> Vec<FetchOffset> {
+        if self.fetch_offsets.len() > PENDING_MAX {
+            self.fetch_offsets.clear();
+        }
+        let offsets = body::fetch_offsets(api, rest, index).unwrap_or_default();
+        self.fetch_offsets.extend(offsets.iter().cloned());
+        let to_fetch = |((topic, partition), offset)| FetchOffset { topic, partition, offset };
+        offsets.into_iter().map(to_fetch).collect()
     }
 
     fn parse_response(&mut self, frame: &[u8], index: &mut EventIndex) -> Option<ParsedFrame> {

@@ -36,6 +36,7 @@ pub(in crate::run) mod stall;
 pub(in crate::run) mod state_dir;
 pub(in crate::run) mod statements;
 pub(in crate::run) mod store_commands;
+pub(in crate::run) mod stored_offsets;
 pub(in crate::run) mod table_writes;
 #[cfg(test)]
 mod tests;

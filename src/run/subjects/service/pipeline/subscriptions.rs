@@ -14,7 +14,9 @@ use crate::evidence::event::{Event, LogEntry, Process};
 use crate::names::event_id::ordinal_of;
 use crate::names::{BrokerKind, Position, TopicRole};
 use crate::run::context::UnitContext;
-use crate::run::subjects::service::{consumption, handover, provision, stall, topics};
+use crate::run::subjects::service::{
+    consumption, handover, provision, stall, stored_offsets, topics,
+};
 use crate::run::triggers::interaction;
 use crate::run::waiting;
 use crate::wait::PollOutcome;
@@ -79,6 +81,11 @@ impl Reader<'_> {
         state_of(context).self_managed.contains(self.worker)
     }
 
+    async fn shows_own_position(&self, context: &UnitContext) -> bool {
+        consumption::never_acknowledges(context, self.worker)
+            || stored_offsets::starts_past_commit(context, self.worker, &self.group).await
+    }
+
     async fn backlog(&self, context: &UnitContext) -> Result<u64, BrokerError> {
         let backlog = context.broker.backlog(&self.names, TopicRole::Source, &self.group).await?;
         let mut state = state_of(context);
@@ -140,7 +147,7 @@ pub(in crate::run) async fn are_drained(context: &UnitContext) -> PollOutcome<()
         }
         match reader.backlog(context).await {
             Ok(0) => {}
-            Ok(_) if consumption::never_acknowledges(context, worker) => {
+            Ok(_) if reader.shows_own_position(context).await => {
                 state_of(context).self_managed.insert(worker.to_owned());
             }
             Ok(count) => observations
