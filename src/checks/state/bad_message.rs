@@ -28,7 +28,7 @@ use crate::names::event_id::ordinal_of;
 /// the events behind it, and may be counted.
 const BOOKKEEPING_WORDS: &str = "offset error fail invalid skip reject malformed tombstone";
 /// The same for copies and gaps in the log.
-const OFFSET_WORDS: &str = "offset position entryid";
+pub(super) const OFFSET_WORDS: &str = "offset position entryid";
 
 /// How a service showed that it would not finish its work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -27,6 +27,7 @@ mod late_effects;
 #[cfg(test)]
 mod message_tests;
 mod metadata;
+mod offset_columns;
 pub(crate) mod order;
 pub(crate) mod ownership;
 pub(crate) mod pending;

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use super::{EventAttribution, StateComparison, StateSpec, check_ins};
+use super::{EventAttribution, StateComparison, StateSpec, check_ins, offset_columns};
 use crate::checks::{Examination, FindingResult};
 use crate::evidence::History;
 use crate::names::setting_names::SettingNames;
@@ -17,6 +17,7 @@ pub(crate) enum Question {
     AttemptLog(String),
     FewerCopies(String),
     SwappedColumn(String),
+    OffsetColumn(String),
     CheckInTable(String),
     DeadLetterTable(String),
     LateWrites { table: String, settle_s: u64 },
@@ -28,7 +29,8 @@ impl Question {
         match self {
             Self::BatchVersion(column)
             | Self::AttemptColumn(column)
-            | Self::SwappedColumn(column) => Some(column),
+            | Self::SwappedColumn(column)
+            | Self::OffsetColumn(column) => Some(column),
             Self::CheckInTable(table) => Some(table),
             _ => None,
         }
@@ -76,6 +78,10 @@ impl fmt::Display for Question {
                 "{column} has the value of one request under the generated id of another, which is \
                  right only if it depends on their order"
             ),
+            Self::OffsetColumn(column) => write!(
+                f,
+                "{column} grows with a copy of a message, which is right only if it is an offset"
+            ),
             Self::CheckInTable(table) => write!(
                 f,
                 "{table} has a heartbeat and ends with other rows, which is right only if it \
@@ -107,6 +113,7 @@ pub(crate) fn describe(questions: &BTreeSet<Question>, names: SettingNames) -> S
             Question::BatchVersion(_)
             | Question::AttemptColumn(_)
             | Question::SwappedColumn(_)
+            | Question::OffsetColumn(_)
             | Question::CheckInTable(_) => names.ignore,
             Question::AttemptLog(_) | Question::FewerCopies(_) => names.allow_extra,
             Question::DeadLetterTable(_) => names.dead_letter_tables,
@@ -134,15 +141,16 @@ impl StateSpec {
 
     /// Whether any rule for questions applies to a run, which its references follow.
     pub(crate) fn may_ask(&self, histories: [&History; 3]) -> bool {
-        let has_unfinished_work = || {
+        let asks_about_wrong_tables = || {
             let wrong = self.compare_tables(histories, true, SettingNames::KEYS).wrong_tables;
             self.unfinished_work_questions(&wrong, histories, &BTreeSet::new()).is_some()
+                || !offset_columns::questions(&wrong, histories[0]).is_empty()
         };
         self.learned.batching.depends_on_batches()
             || !self.learned.conflicts.is_empty()
             || !self.attempt_questions(histories).is_empty()
             || !self.doubts(histories).is_empty()
-            || has_unfinished_work()
+            || asks_about_wrong_tables()
     }
 
     /// Asks only if the questions cover every difference.
@@ -166,6 +174,7 @@ impl StateSpec {
         for (versions, _) in wrong_tables.iter().filter(|_| self.withheld.is_none()) {
             questions.extend(check_ins::question(versions, histories));
         }
+        questions.extend(offset_columns::questions(&wrong_tables, history));
         let mut result = examination.finding.result;
         if !questions.is_empty() {
             let answered = compare(&self.with_answers(&questions));
