@@ -33,7 +33,10 @@ impl StateSpec {
         let noise =
             self.learned.batching.noise.get(&label).filter(|_| self.scaled_from.is_some())?;
         let mask = ColumnMask::of(first, second, &self.ignore);
-        let column = mask.columns().find(|column| !noise.contains(*column))?;
+        // The answer to a question is ignored only after the noise has been learned.
+        let may_vary =
+            |column: &String| noise.contains(column) || self.ignores_column(first, column);
+        let column = mask.columns().find(|column| !may_vary(column))?;
         Some(Incomparable::UnstableAtScale { label, column: column.clone() })
     }
 }
@@ -58,6 +61,11 @@ mod tests {
         assert!(
             unsteady("key=k-1 total=4 at=b")
                 .is_some_and(|why| why.to_string().starts_with("t.total"))
+        );
+        spec.ignore.push(String::from("t.total"));
+        assert_eq!(
+            spec.unsteady_column(&["key=k-1 total=5"; 3].map(|rows| table("t", rows))),
+            None
         );
     }
 }
