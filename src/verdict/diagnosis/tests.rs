@@ -237,6 +237,14 @@ fn a_claimed_job_may_wait_for_its_lease_but_a_deleted_one_cannot() {
 }
 
 #[test]
+fn a_later_commit_without_the_events_id_keeps_its_own_time() {
+    let history = history("a deliver 2, a commit 2 outbox, a ack 2, a delete-by-key 2 outbox");
+    let trace = Trace::new(&history, &WORKERS, &[]);
+    let effects = trace.steps(EVENT).iter().filter(|step| step.has_effect());
+    assert_eq!(Vec::from_iter(effects.map(|step| step.first_us)), [2, 4]);
+}
+
+#[test]
 fn the_consumer_is_not_blamed_for_its_relay() {
     let output = || copies(TableKind::Output, "out", 0);
     let refused = "a commit 2 outbox, a ack 2, relay error-publish 2, relay delete 2 outbox";

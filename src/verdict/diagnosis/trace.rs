@@ -162,7 +162,15 @@ impl<'a> Trace<'a> {
         let previous = self.steps(&effect.event).iter().rfind(|step| {
             step.process == effect.process && step.uses_store() && step.first_us <= effect.first_us
         })?;
-        (effect.uses_store() && previous.is(Operation::Commit)).then_some(previous.first_us)
+        // A later commit without an event id has no step of its own.
+        let distance_us = |at_us: u64| at_us.abs_diff(previous.first_us);
+        let confirms_other = self.history.records_for_event(&effect.event).any(|record| {
+            let Event::Committed(other) = &record.event else { return false };
+            other.process.as_ref().is_none_or(|writer| *writer == effect.process)
+                && distance_us(other.committed_us) < distance_us(effect.first_us)
+        });
+        let is_confirmation = previous.is(Operation::Commit) && !confirms_other;
+        (effect.uses_store() && is_confirmation).then_some(previous.first_us)
     }
 
     /// In the order of the workload.

@@ -71,6 +71,8 @@ fn contents(words: &[&str], event: &str, at_us: u64) -> Vec<Value> {
         "update" => return committed("UPDATE"),
         "poison" => return Vec::new(),
         "delete" => return committed("DELETE"),
+        "delete-by-key" => json!({"committed": {"event": event, "process": process,
+            "committed_us": at_us, "changes": [format!("DELETE {}", arguments[0])]}}),
         "deliver" => json!({"delivered": {"process": process, "event": event}}),
         "write" => traced(json!("statement")),
         "error" => traced(json!({"sql_error": arguments[0]})),
