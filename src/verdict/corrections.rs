@@ -122,6 +122,8 @@ fn state_rules_of_revision_6(unit: &Unit, source: HistorySource<'_>) -> Vec<&'st
     let has_denied_exit =
         unit.is_serial() && spec.deny.contains(&Risk::IdleExit) && idle_exit(&history).is_some();
     let has_copies = unit.is_reference() && has_copied_output(&history);
+    let is_polling = |event: &Event| matches!(event, Event::StillPolling { .. });
+    let has_outlasted_lease = spec.outlasts_leases() && history.global_events().any(is_polling);
     applicable([
         (may_ask, "a difference that only the user can judge is a question"),
         (has_excused_stall, "a recorded stall at a bad message is not measured again"),
@@ -129,6 +131,7 @@ fn state_rules_of_revision_6(unit: &Unit, source: HistorySource<'_>) -> Vec<&'st
         (is_unfinished && has_poison, "the first serial run decides on a poison message's loop"),
         (has_denied_exit, "a denied idle exit fails a serial run"),
         (has_copies, "identical messages for every event are copies"),
+        (has_outlasted_lease, "a job that outlasts a long settle time is lost"),
     ])
 }
 

@@ -9,7 +9,7 @@ use super::disclosure::Originals;
 use super::incomparable::Incomparable;
 use super::times::{RunPeriod, TimedValue};
 use super::{StateSpec, footprints, recorded_tables};
-use crate::completion::limits::{BRIEF_REST, DUE_TIME_LIMIT};
+use crate::completion::limits::{BRIEF_REST, DUE_TIME_LIMIT, LONGEST_PAUSE};
 use crate::completion::rules::pending::{DueTime, MissingWork, Review};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -282,22 +282,31 @@ impl StateSpec {
             _ => None,
         });
         let Some(quiet_s) = quiet_s else { return Ok(None) };
-        let advice = format!(
-            "the service still polled its database after {quiet_s} s without a write; if its \
-             leases last longer, raise {}",
-            names.settle
-        );
+        let polling =
+            format!("the service still polled its database after {quiet_s} s without a write");
         let tables: Vec<Table> = recorded_tables(history).cloned().collect();
         let originals = Originals::new();
         let snapshot = Snapshot { tables: &tables, originals: &originals, last_write_ms: None };
         match self.review(snapshot, references) {
             Review::Unfinished(MissingWork { leasing_table: Some(table), .. })
-                if may_be_pending =>
+                if may_be_pending && !self.outlasts_leases() =>
             {
+                let advice = format!(
+                    "{polling}; set {} above its longest lease, and to at least {}",
+                    names.settle,
+                    LONGEST_PAUSE.as_secs()
+                );
                 Err(Incomparable::PendingJob { difference: first.text.clone(), table, advice })
             }
-            _ => Ok(Some(format!("; {advice}"))),
+            _ => {
+                Ok(Some(format!("; {polling}; if its leases last longer, raise {}", names.settle)))
+            }
         }
+    }
+
+    /// A shorter settle time does not lengthen the wait for a lease, and may be meant for a timer.
+    pub(crate) fn outlasts_leases(&self) -> bool {
+        self.settle_time() >= LONGEST_PAUSE
     }
 }
 
@@ -359,6 +368,18 @@ mod tests {
                 let found = review(jobs(&rows, 3), &reference(writes));
                 assert!(matches!(found, Review::Different), "{rows}: {found:?}");
             }
+        }
+    }
+
+    #[test]
+    fn a_job_is_lost_once_it_has_outlasted_a_long_settle_time() {
+        let reference = reference(2);
+        let tables = [jobs("o=e-1 state=new n=1 due=1800000004", 2)];
+        let run = history_from(&tables, Some(NOW_MS), &[Event::StillPolling { quiet_s: 84 }]);
+        for (settle_s, result) in [(79, Indeterminate), (80, Violated)] {
+            let spec = StateSpec { settle_s: Some(settle_s), ..StateSpec::default() };
+            let finding = spec.compare(&run, [&reference; 2], true, SettingNames::FLAGS).0.finding;
+            assert_eq!(finding.result, result, "{finding:?}");
         }
     }
 

@@ -260,7 +260,11 @@ fn a_missing_row_is_undecided_only_while_a_polled_job_can_still_write_it() {
             .0
             .finding;
         assert_eq!(finding.result, result, "{jobs}: {finding:?}");
-        let has_advice = finding.observed.contains("raise `--settle`");
+        let advice = match result {
+            Indeterminate => "set `--settle` above its longest lease, and to at least 80",
+            _ => "raise `--settle`",
+        };
+        let has_advice = finding.observed.contains(advice);
         assert_eq!(has_advice, !events.is_empty(), "{finding:?}");
     }
 }
