@@ -3,8 +3,8 @@
 //!
 //! The judge applies `REACTION`, `UNKNOWN_TIMER`, `NACK_DELAY`, `TIME_SLACK`, `SLOWNESS_FACTOR`,
 //! `DEADLINE_SHARE`, `CRASH_LOOP_EXITS`, `REDELIVERY_LOOP`, `POISON_LOOP`, `STOP_PAUSE`,
-//! `STOP_EXITS`, `SERIAL_EVENTS` and `WITNESS_EVENTS` to saved histories too, so another value
-//! needs a new `verdict::REVISION`.
+//! `STOP_EXITS`, `SERIAL_EVENTS`, `WITNESS_EVENTS`, `BOOKKEEPING_WORDS` and `OFFSET_WORDS` to saved
+//! histories too, so another value needs a new `verdict::REVISION`.
 
 use std::time::Duration;
 
@@ -132,6 +132,12 @@ limits! {
     /// A log line with one of these reports an error, unless its level is INFO, DEBUG or TRACE.
     ERROR_WORDS: &str = "error exception traceback panic fatal fail invalid cannot unable \
         unexpected malformed reject";
+    /// A bad message may change a column with one of these in its name: it shifts the offsets of
+    /// the events behind it, and may be counted.
+    BOOKKEEPING_WORDS: &str = "offset error fail invalid skip reject malformed tombstone";
+    /// Copies and gaps in the log may change a column with one of these in its name. The values
+    /// cannot tell an offset from a count that takes a copy for a new event.
+    OFFSET_WORDS: &str = "offset position entryid";
 }
 
 /// How long a service may pause with work left. Only waiting tells a long timer from a stall.

@@ -13,7 +13,7 @@ use super::races::sharing::Sharing;
 use super::risks::Risk;
 use super::{StateSpec, footprints, recorded_tables};
 use crate::checks::queries::{final_reads_done, is_timeout, retry_topic_backlog, source_positions};
-use crate::completion::limits::{STOP_EXITS, STOP_PAUSE};
+use crate::completion::limits::{BOOKKEEPING_WORDS, OFFSET_WORDS, STOP_EXITS, STOP_PAUSE};
 use crate::completion::rules::start_up::is_idle_exit;
 use crate::evidence::History;
 use crate::evidence::event::decision::{Decision, Stall};
@@ -23,12 +23,6 @@ use crate::evidence::event::{Event, FaultStage, ReadKind, Record};
 use crate::evidence::secrets::is_generated;
 use crate::names::TopicRole;
 use crate::names::event_id::ordinal_of;
-
-/// Parts of the names of columns that one more message rightly changes: it shifts the offsets of
-/// the events behind it, and may be counted.
-const BOOKKEEPING_WORDS: &str = "offset error fail invalid skip reject malformed tombstone";
-/// The same for copies and gaps in the log.
-pub(super) const OFFSET_WORDS: &str = "offset position entryid";
 
 /// How a service showed that it would not finish its work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

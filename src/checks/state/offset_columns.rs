@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 
 use super::WrongTable;
-use super::bad_message::OFFSET_WORDS;
 use super::changes::RowChange;
 use super::metadata::contains_any;
 use super::questions::Question;
+use crate::completion::limits::OFFSET_WORDS;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage};
 
