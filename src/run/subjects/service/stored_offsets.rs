@@ -28,16 +28,21 @@ struct Start {
 
 impl FetchStarts {
     pub(in crate::run) fn note(&self, process: &Process, fetches: &[FetchOffset]) {
+        // Every frame passes here, and most are not fetches.
+        if fetches.is_empty() {
+            return;
+        }
+        let mut by_process = self.0.lock();
+        let starts = by_process.entry(process.clone()).or_default();
         for FetchOffset { topic, partition, offset } in fetches {
-            let mut by_process = self.0.lock();
-            let starts = by_process.entry(process.clone()).or_default();
             let first = Start { offset: *offset, has_moved: false };
             let start = starts.entry((topic.clone(), *partition)).or_insert(first);
             start.has_moved |= start.offset != *offset;
         }
     }
 
-    /// The partitions from which a process has read nothing. Elsewhere, it owes a commit.
+    /// The partitions from which a process has read nothing, sorted by topic. Elsewhere, it owes a
+    /// commit.
     fn unmoved(&self, process: &Process) -> Vec<FetchOffset> {
         let by_process = self.0.lock();
         let starts = by_process.get(process).into_iter().flatten();
@@ -62,10 +67,14 @@ pub(super) async fn starts_past_commit(context: &UnitContext, worker: &str, grou
         return false;
     }
     for process in context.services().running_instances(worker) {
-        for fetch in context.supervisor().fetch_starts.unmoved(&process) {
-            let names = UnitNames { source: fetch.topic.clone(), ..context.names.clone() };
-            let cursor = context.broker.cursor(&names, TopicRole::Source, group).await;
-            if cursor.is_ok_and(|cursor| is_past_commit(&fetch, &cursor)) {
+        let unmoved = context.supervisor().fetch_starts.unmoved(&process);
+        let by_topic = Vec::from_iter(unmoved.chunk_by(|left, right| left.topic == right.topic));
+        for fetches in by_topic {
+            let names = UnitNames { source: fetches[0].topic.clone(), ..context.names.clone() };
+            let Ok(cursor) = context.broker.cursor(&names, TopicRole::Source, group).await else {
+                continue;
+            };
+            if fetches.iter().any(|fetch| is_past_commit(fetch, &cursor)) {
                 return true;
             }
         }
