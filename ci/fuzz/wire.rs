@@ -20,6 +20,9 @@ const MAX_RSS_KB: u64 = 200 * 1024;
 /// A `ConsumerGroupHeartbeat` with which a static member joins. No capture has that protocol.
 const JOINING_HEARTBEAT: &str =
     ">000000260044000100000001ffff000267026d0000000002690000002328020274000672616e67650100";
+/// The response, which assigns one partition.
+const ASSIGNING_RESPONSE: &str = "<00000030000000010000000000000000026d000000010000138801\
+    02000000000000000000000000000000000200000000000000";
 
 fn main() -> ExitCode {
     let numbers: Result<Vec<u64>, _> = std::env::args().skip(1).map(|text| text.parse()).collect();
@@ -101,7 +104,8 @@ fn read_captures() -> std::io::Result<Vec<(ServerKind, Vec<Chunk>)>> {
     if captures.is_empty() {
         return Err(std::io::Error::other("no tapes in fixtures/testdata/wire"));
     }
-    captures.push((ServerKind::Kafka, vec![parse_chunk(JOINING_HEARTBEAT)]));
+    let first_heartbeat = [JOINING_HEARTBEAT, ASSIGNING_RESPONSE].map(parse_chunk);
+    captures.push((ServerKind::Kafka, first_heartbeat.to_vec()));
     captures.push((ServerKind::Postgres, job_claim()));
     Ok(captures)
 }

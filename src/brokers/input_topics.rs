@@ -31,12 +31,13 @@ pub(crate) fn renumber(position: &mut Position, topics: &[String]) {
     if let LogCoordinates::Offset { partition, .. } = &mut position.place
         && let Some(index) = topics.iter().position(|topic| *topic == position.topic)
     {
-        *partition += first_partition(index);
+        *partition = joint_partition(index, *partition);
     }
 }
 
-fn first_partition(topic_index: usize) -> i32 {
-    topic_index as i32 * PARTITIONS_PER_TOPIC
+/// The number of a topic's partition among those of all input topics.
+pub(crate) fn joint_partition(topic_index: usize, partition: i32) -> i32 {
+    topic_index as i32 * PARTITIONS_PER_TOPIC + partition
 }
 
 /// Joins the cursors of one Kafka group, which are in the order of their topics.
@@ -45,15 +46,15 @@ pub(super) fn join_kafka_cursors(cursors: Vec<Cursor>) -> Cursor {
     let mut all_states = Vec::new();
     let is_share_group = matches!(cursors.first(), Some(Cursor::Shared(_)));
     for (index, cursor) in cursors.into_iter().enumerate() {
-        let first = first_partition(index);
         match cursor {
             Cursor::Committed(offsets) => {
-                let renumbered = |(partition, next): (i32, i64)| (first + partition, next);
+                let renumbered =
+                    |(partition, next): (i32, i64)| (joint_partition(index, partition), next);
                 all_offsets.extend(offsets.into_iter().map(renumbered));
             }
             Cursor::Shared(states) => {
                 let renumbered = |state: SharePartitionState| SharePartitionState {
-                    partition: first + state.partition,
+                    partition: joint_partition(index, state.partition),
                     ..state
                 };
                 all_states.extend(states.into_iter().map(renumbered));

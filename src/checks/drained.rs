@@ -108,7 +108,11 @@ fn check_subscriptions(history: &History, tally: &mut Tally, backlog: &mut Vec<S
 }
 
 fn check_retry_topic(history: &History, tally: &mut Tally, backlog: &mut Vec<String>) {
-    for (entry, destination) in retry_topic_backlog(history) {
+    let self_managed = Vec::from_iter(history.self_managed_destinations());
+    let mut unacknowledged = retry_topic_backlog(history);
+    // The comparison of the state shows whether those have done their retries.
+    unacknowledged.retain(|(_, destination)| !self_managed.contains(destination));
+    for (entry, destination) in unacknowledged {
         tally.count_item();
         let position = without_batch_index(&entry.position);
         let event = entry.event.clone().unwrap_or_else(|| position.to_string());

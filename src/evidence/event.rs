@@ -139,8 +139,8 @@ pub enum Event {
     Joined { process: Process },
     /// A program chose a Pulsar subscription type that keeps the order of each key.
     OrderedSubscription { process: Process, is_exclusive: bool },
-    /// Even without faults, the programs of this destination acknowledge nothing. They keep their
-    /// offsets elsewhere, or read without a group.
+    /// The programs of this destination keep their offsets elsewhere, or read without a group. They
+    /// acknowledge nothing even without faults, or have started after all that is unacknowledged.
     SelfManaged { destination: String },
     /// The proxy saw the broker deliver a message with this event to a program.
     Delivered { process: Process, event: String },

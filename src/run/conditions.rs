@@ -5,7 +5,7 @@ use std::time::Instant;
 use super::context::UnitContext;
 use super::subjects::service::api::sender;
 use super::subjects::service::quiescence;
-use super::waiting::{self, backlog_is_empty, has_exited};
+use super::waiting::{self, has_exited};
 use super::{outbox, subjects};
 use crate::completion::limits::BACKGROUND_WORK;
 use crate::env::EnvError;
@@ -227,9 +227,7 @@ async fn acknowledged(context: &UnitContext, topic: TopicRole) -> PollOutcome<()
     }
     // The retry topic comes last: a client publishes to it before it acknowledges the source.
     match context.retry_destination() {
-        Some((destination, group)) => {
-            backlog_is_empty(context, TopicRole::Retry, &destination, &group).await
-        }
+        Some((destination, group)) => consumer.has_consumed_retries(&destination, &group).await,
         None => PollOutcome::Done(()),
     }
 }

@@ -207,7 +207,7 @@ impl UnitHooks {
                 proxies.writers.note_commits(context.recorder.now_us(), process, meaning);
             }
         }
-        context.supervisor().fetch_starts.note(process, &meaning.fetch_offsets);
+        context.supervisor().stored_offsets.note(process, &meaning.partition_changes);
         if context.progress().feed.is_setting_up.load(Ordering::SeqCst) {
             subjects::of_process(&context, process).observe_frame(process, frame);
             return schedule::frames::on_subscribe(&context, process, frame, meaning);

@@ -30,7 +30,7 @@ pub(super) struct SupervisorState {
     /// Held while a fault of the current phase is active.
     pub outage: AsyncMutex<()>,
     pub consumption: service::consumption::Consumption,
-    pub fetch_starts: service::stored_offsets::FetchStarts,
+    pub stored_offsets: service::stored_offsets::StoredOffsets,
     pub backlog: service::stall::BacklogWatch,
     pub completeness: service::quiescence::Completeness,
     pub writes: service::table_writes::PolledWrites,

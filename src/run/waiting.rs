@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::context::{UnitContext, abort};
+use crate::brokers::BrokerError;
 use crate::env::EnvError;
 use crate::evidence::event::{Event, Process};
 use crate::names::{Cause, TopicRole};
@@ -92,7 +93,11 @@ pub(super) async fn backlog_is_empty(
     label: &str,
     group: &str,
 ) -> PollOutcome<()> {
-    match context.broker.backlog(&context.names, topic, group).await {
+    is_empty(label, context.broker.backlog(&context.names, topic, group).await)
+}
+
+pub(super) fn is_empty(label: &str, backlog: Result<u64, BrokerError>) -> PollOutcome<()> {
+    match backlog {
         Ok(0) => PollOutcome::Done(()),
         Ok(backlog) => PollOutcome::NotYet(format!("{label} has a backlog of {backlog} messages")),
         Err(error) => PollOutcome::NotYet(error.to_string()),

@@ -58,8 +58,7 @@ pub(crate) struct Meaning {
     /// Whether it only sets, releases or rolls back to a savepoint.
     pub is_savepoint: bool,
     pub names: Vec<NameUse>,
-    /// In a Kafka fetch. An incremental one has only the partitions whose offset has changed.
-    pub fetch_offsets: Vec<FetchOffset>,
+    pub partition_changes: Vec<PartitionChange>,
     /// The query that it runs.
     pub sql: Option<SqlText>,
     /// A store's request as one line without values, such as `INCRBY units:* ?`.
@@ -74,12 +73,22 @@ pub(crate) struct Meaning {
     pub changes_schema: bool,
 }
 
-/// The offset from which a Kafka client asks for the records of a partition.
+/// What a frame shows of a Kafka consumer's position in one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct FetchOffset {
+pub(crate) struct PartitionChange {
     pub topic: String,
     pub partition: i32,
-    pub offset: i64,
+    pub step: PartitionStep,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum PartitionStep {
+    /// The coordinator has given it the partition, which it did not own just before.
+    Assigned,
+    /// An incremental fetch has only the partitions whose offset has changed.
+    Fetched { offset: i64 },
+    /// The coordinator has accepted its commit.
+    Committed { group: String },
 }
 
 /// How a store reports that work has not taken effect.

@@ -207,6 +207,10 @@ impl Subject for &Fake {
         PollOutcome::Done(())
     }
 
+    async fn has_consumed_retries(&self, _destination: &str, _group: &str) -> PollOutcome<()> {
+        PollOutcome::Done(())
+    }
+
     async fn has_redriven(&self) -> PollOutcome<()> {
         PollOutcome::Done(())
     }

@@ -68,6 +68,7 @@ pub(super) trait Subject: Send + Sync {
     fn is_assigned(&self, worker: &str) -> PollOutcome<()>;
     fn has_published(&self) -> PollOutcome<()>;
     async fn has_consumed(&self, destination: &str, group: &str) -> PollOutcome<()>;
+    async fn has_consumed_retries(&self, destination: &str, group: &str) -> PollOutcome<()>;
     async fn has_redriven(&self) -> PollOutcome<()>;
     /// Whether the consumers must have tried to publish to the DLQ, without reporting it.
     fn has_attempted_dlq_publish(&self) -> bool {

@@ -68,7 +68,7 @@ impl Api {
             PRODUCE | FETCH => 13,
             OFFSET_COMMIT | OFFSET_FETCH | METADATA => 10,
             TXN_OFFSET_COMMIT => 6,
-            SHARE_FETCH | SHARE_ACKNOWLEDGE => 0,
+            CONSUMER_GROUP_HEARTBEAT | SHARE_FETCH | SHARE_ACKNOWLEDGE => 0,
             _ => return false,
         };
         self.version >= since

@@ -188,6 +188,26 @@ impl<'a> BodyReader<'a> {
         self.i32()
     }
 
+    /// Reads a consumer's `JoinGroup` request after its group id. Returns the subscription for the
+    /// first assignor; the others have the same topics and partitions.
+    pub fn join_subscription(&mut self) -> Option<Self> {
+        self.skip(4)?; // session timeout
+        self.skip_since(1, 4)?; // rebalance timeout
+        self.string()?; // member id
+        self.skip_string_since(5)?; // group instance id
+        if self.string()? != b"consumer" {
+            return None;
+        }
+        self.array_length()?; // assignors
+        self.string()?; // name
+        self.embedded()
+    }
+
+    /// Reads a subscription or an assignment, which always has the classic encoding.
+    pub fn embedded(&mut self) -> Option<Self> {
+        Some(Self { rest: self.bytes()?, api: Api { version: 0, ..self.api } })
+    }
+
     /// Reads an `OffsetCommit` request up to its topics, and returns the group id.
     pub fn commit_group(&mut self) -> Option<&'a [u8]> {
         let (group, _) = self.group_and_member()?;

@@ -2,6 +2,7 @@
 
 mod acks;
 mod api;
+mod assignment;
 mod body;
 mod coordinator_response;
 mod failure;
@@ -25,6 +26,7 @@ use self::api::{
     Api, END_TXN, FETCH, METADATA, OFFSET_COMMIT, PRODUCE, SHARE_ACKNOWLEDGE, SHARE_FETCH,
     TXN_OFFSET_COMMIT,
 };
+use self::assignment::Ownership;
 pub(super) use self::failure::{Failure, Replacement, placeholder, refusal};
 use super::event_index::{EventIndex, OffsetCommit, TopicPartition};
 use super::primitives::take_array;
@@ -33,7 +35,9 @@ use super::{Direction, Dissector, ParsedFrame};
 use crate::names::ACK;
 use crate::names::client_setting::ClientSetting;
 use crate::names::interaction::Operation;
-use crate::wire::operation::{Exchange, FetchOffset, FrameOperation, Meaning, Side, Status};
+use crate::wire::operation::{
+    Exchange, FrameOperation, Meaning, PartitionChange, PartitionStep, Side, Status,
+};
 
 /// Bounds the state of a connection. Some requests never get a response (`Produce` with `acks=0`).
 const PENDING_MAX: usize = 1 << 14;
@@ -51,6 +55,7 @@ pub(super) struct KafkaDissector {
     pending: BTreeMap<u32, PendingRequest>,
     /// An incremental fetch names only the partitions whose offset has changed.
     fetch_offsets: BTreeMap<TopicPartition, i64>,
+    ownership: Ownership,
     settings: SeenSettings,
 }
 
@@ -100,6 +105,10 @@ fn meaning_of(api: Api, side: Side, status: Status, operations: Vec<FrameOperati
     Meaning { operations, exchange, ..Meaning::default() }
 }
 
+fn change_of((topic, partition): TopicPartition, step: PartitionStep) -> PartitionChange {
+    PartitionChange { topic, partition, step }
+}
+
 /// The correlation id of a response.
 pub(super) fn response_id(frame_start: &[u8]) -> Option<u32> {
     take_array(&mut frame_start.get(4..)?).map(u32::from_be_bytes)
@@ -131,14 +140,15 @@ impl KafkaDissector {
     fn parse_request(&mut self, frame: &[u8], index: &mut EventIndex) -> Option<ParsedFrame> {
         let (api, id, rest) = split_request(frame)?;
         settings::note_request(api, rest, &mut self.settings);
+        self.ownership.note_request(api, rest, index);
         let mut events = Vec::new();
         let mut commits = Vec::new();
         let mut transactional_id = String::new();
         let mut operations = Vec::new();
         let mut commits_transaction = false;
-        let mut fetch_offsets = Vec::new();
+        let mut fetches = Vec::new();
         match api.key {
-            FETCH => fetch_offsets = self.note_fetch(api, rest, index),
+            FETCH => fetches = self.note_fetch(api, rest, index),
             PRODUCE => {
                 operations = body::publishes(api, rest, index).unwrap_or_default();
                 events.extend(operations.iter().flat_map(|publish| publish.events.clone()));
@@ -171,7 +181,7 @@ impl KafkaDissector {
         }
         let side = operations.first().map_or(Side::Request, |operation| operation.side);
         let mut meaning = meaning_of(api, side, Status::Unknown, operations.clone());
-        meaning.fetch_offsets = fetch_offsets;
+        meaning.partition_changes = fetches;
         meaning.names = names::of_request(api, rest, index).unwrap_or_default();
         meaning.names.extend(commits.iter().map(names::of_commit));
         let request =
@@ -190,13 +200,14 @@ impl KafkaDissector {
         })
     }
 
-    fn note_fetch(&mut self, api: Api, rest: &[u8], index: &EventIndex) -> Vec<FetchOffset> {
+    fn note_fetch(&mut self, api: Api, rest: &[u8], index: &EventIndex) -> Vec<PartitionChange> {
         if self.fetch_offsets.len() > PENDING_MAX {
             self.fetch_offsets.clear();
         }
         let offsets = body::fetch_offsets(api, rest, index).unwrap_or_default();
         self.fetch_offsets.extend(offsets.iter().cloned());
-        let to_fetch = |((topic, partition), offset)| FetchOffset { topic, partition, offset };
+        let to_fetch =
+            |(partition, offset)| change_of(partition, PartitionStep::Fetched { offset });
         offsets.into_iter().map(to_fetch).collect()
     }
 
@@ -231,13 +242,21 @@ impl KafkaDissector {
             METADATA => metadata::index_topic_names(api, rest, index).unwrap_or_default(),
             _ => {}
         }
+        let mut changes = Vec::new();
+        for partition in self.ownership.note_response(api, rest, index) {
+            changes.push(change_of(partition, PartitionStep::Assigned));
+        }
         for commit in commits {
+            let step = PartitionStep::Committed { group: commit.group.clone() };
+            changes.push(change_of(commit.partition.clone(), step));
             index.mark_committed(commit);
         }
         let delivery = matches!(api.key, FETCH | SHARE_FETCH)
             .then(|| FrameOperation::new(Operation::Deliver, Side::OneWay, &events));
         let completed = operations.into_iter().map(FrameOperation::into_response);
-        let meaning = meaning_of(api, Side::Response, status, completed.chain(delivery).collect());
+        let mut meaning =
+            meaning_of(api, Side::Response, status, completed.chain(delivery).collect());
+        meaning.partition_changes = changes;
         let kind = api.response_kind();
         Some(ParsedFrame { kind, id: Some(id.into()), events, resources: Vec::new(), meaning })
     }

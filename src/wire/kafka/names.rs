@@ -72,18 +72,7 @@ fn find_coordinator(body: &mut BodyReader<'_>) -> Option<Vec<NameUse>> {
 
 fn join_group(body: &mut BodyReader<'_>) -> Option<Vec<NameUse>> {
     let group = lossy_string(body.string()?);
-    body.skip(4)?; // session timeout
-    body.skip_since(1, 4)?; // rebalance timeout
-    body.string()?; // member id
-    body.skip_string_since(5)?; // group instance id
-    if body.string()? != b"consumer" {
-        return None;
-    }
-    body.array_length()?; // assignors, which all have the same topics
-    body.string()?; // name
-    // The embedded subscription always has the classic encoding.
-    let classic = Api { version: 0, ..body.api };
-    let mut subscription = BodyReader { rest: body.bytes()?, api: classic };
+    let mut subscription = body.join_subscription()?;
     subscription.skip(2)?; // version
     subscribed_topics(&mut subscription, &group)
 }

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::stored_offsets;
 use crate::brokers::UnitNames;
 use crate::completion::rules::acks::{self, Habits};
 use crate::evidence::History;
@@ -313,18 +312,6 @@ pub(super) fn detect_self_managed(context: &UnitContext, destination: &str) {
     let worker = context.services().consumers_of(destination).next();
     if has_worked && worker.is_some_and(|worker| seems_self_managed(context, worker)) {
         note_self_managed(context, destination);
-    }
-}
-
-/// Notices a service that does commit, but leaves a backlog because it stores its offsets too.
-pub(super) async fn detect_stored_offsets(context: &UnitContext, destination: &str, group: &str) {
-    if context.supervisor().consumption.is_self_managed(destination) {
-        return;
-    }
-    for worker in Vec::from_iter(context.services().consumers_of(destination)) {
-        if stored_offsets::starts_past_commit(context, worker, group).await {
-            note_self_managed(context, destination);
-        }
     }
 }
 

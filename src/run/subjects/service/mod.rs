@@ -62,7 +62,7 @@ use crate::names::{Position, Role, TopicRole};
 use crate::proxy::TcpProxy;
 use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext, count_delivery};
 use crate::run::triggers::interaction;
-use crate::run::waiting::{all_processes_have, backlog_is_empty};
+use crate::run::waiting::{all_processes_have, backlog_is_empty, is_empty};
 use crate::run::{activity, feed};
 use crate::suite::model::WorkerSpec;
 use crate::suite::program::DEFAULT_PUBLISH_TIMEOUT_S;
@@ -154,6 +154,7 @@ impl Subject for Service<'_> {
     async fn release(&self) {
         let context = self.context;
         jvm_options::note_once(context);
+        stored_offsets::record(context);
         rejection::conclude(context).await;
         if context.unit.has_fixed_names() || topics::is_discovery(context) {
             for worker in context.unit.workers.keys() {
@@ -216,7 +217,10 @@ impl Subject for Service<'_> {
     }
 
     fn observes(&self, frame_kind: &str) -> bool {
-        is_fetch(frame_kind) || wire::is_delivery(frame_kind) || consumption::observes(frame_kind)
+        is_fetch(frame_kind)
+            || wire::is_delivery(frame_kind)
+            || consumption::observes(frame_kind)
+            || stored_offsets::observes(frame_kind)
     }
 
     fn observe_frame(&self, process: &Process, frame: &Frame) {
@@ -269,7 +273,10 @@ impl Subject for Service<'_> {
         } else {
             // The user of `try` knows the group, but not the suite's name for it.
             let label = topics::spelling::group_setting(context, group);
-            backlog_is_empty(context, TopicRole::Source, &label, group).await
+            is_empty(
+                &label,
+                stored_offsets::backlog(context, &context.names, TopicRole::Source, group).await,
+            )
         };
         drop(query);
         if matches!(outcome, PollOutcome::Done(())) {
@@ -278,6 +285,12 @@ impl Subject for Service<'_> {
         stall::note_backlog(context, Some(destination));
         interaction::wait_for_traffic(context).await;
         outcome
+    }
+
+    async fn has_consumed_retries(&self, destination: &str, group: &str) -> PollOutcome<()> {
+        let context = self.context;
+        let backlog = stored_offsets::backlog(context, &context.names, TopicRole::Retry, group);
+        is_empty(destination, backlog.await)
     }
 
     async fn has_redriven(&self) -> PollOutcome<()> {

@@ -58,7 +58,6 @@ pub(in crate::run) async fn watch(context: &UnitContext) {
             Some(Backlog::Destination(destination)) => {
                 let Some(group) = context.names.destinations.get(&destination) else { continue };
                 consumption::abort_if_topic_is_unread(context, &destination, group).await;
-                consumption::detect_stored_offsets(context, &destination, group).await;
                 lost_acks::restart_if_only_acks_remain(context, group).await;
                 halt_if_stalled(context, Some(&destination));
             }

@@ -125,6 +125,10 @@ impl Subject for ProtocolWorker<'_> {
         backlog_is_empty(self.0, TopicRole::Source, destination, group).await
     }
 
+    async fn has_consumed_retries(&self, destination: &str, group: &str) -> PollOutcome<()> {
+        backlog_is_empty(self.0, TopicRole::Retry, destination, group).await
+    }
+
     async fn has_redriven(&self) -> PollOutcome<()> {
         backlog_is_empty(self.0, TopicRole::DeadLetter, "redriver", &self.0.names.redriver).await
     }

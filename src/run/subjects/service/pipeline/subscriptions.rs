@@ -81,13 +81,9 @@ impl Reader<'_> {
         state_of(context).self_managed.contains(self.worker)
     }
 
-    async fn shows_own_position(&self, context: &UnitContext) -> bool {
-        consumption::never_acknowledges(context, self.worker)
-            || stored_offsets::starts_past_commit(context, self.worker, &self.group).await
-    }
-
     async fn backlog(&self, context: &UnitContext) -> Result<u64, BrokerError> {
-        let backlog = context.broker.backlog(&self.names, TopicRole::Source, &self.group).await?;
+        let backlog =
+            stored_offsets::backlog(context, &self.names, TopicRole::Source, &self.group).await?;
         let mut state = state_of(context);
         let earlier = state.backlogs.insert((self.topic.to_owned(), self.group.clone()), backlog);
         state.acknowledged += earlier.unwrap_or(0).saturating_sub(backlog);
@@ -147,7 +143,7 @@ pub(in crate::run) async fn are_drained(context: &UnitContext) -> PollOutcome<()
         }
         match reader.backlog(context).await {
             Ok(0) => {}
-            Ok(_) if reader.shows_own_position(context).await => {
+            Ok(_) if consumption::never_acknowledges(context, worker) => {
                 state_of(context).self_managed.insert(worker.to_owned());
             }
             Ok(count) => observations

@@ -19,6 +19,7 @@ use parking_lot::{Mutex, MutexGuard};
 use self::spelling::{group_setting, topic_setting};
 use self::usage::{Usage, Write};
 use super::pipeline::is_fed_by_services;
+use super::stored_offsets;
 use crate::brokers::UnitNames;
 use crate::effects::EffectSource;
 use crate::env::EnvError;
@@ -181,7 +182,7 @@ async fn find_backlog(context: &UnitContext, topic: &str) -> Option<String> {
     let names = address_of(context, topic);
     for reader in &readers {
         let Some(group) = &reader.group else { continue };
-        match context.broker.backlog(&names, TopicRole::Source, group).await {
+        match stored_offsets::backlog(context, &names, TopicRole::Source, group).await {
             Ok(0) => {}
             Ok(backlog) => {
                 let group = group_setting(context, group);
