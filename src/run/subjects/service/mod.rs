@@ -289,6 +289,10 @@ impl Subject for Service<'_> {
 
     async fn has_consumed_retries(&self, destination: &str, group: &str) -> PollOutcome<()> {
         let context = self.context;
+        // It commits nothing there either, and `has_consumed` has waited for it to rest.
+        if context.supervisor().consumption.is_self_managed(destination) {
+            return PollOutcome::Done(());
+        }
         let backlog = stored_offsets::backlog(context, &context.names, TopicRole::Retry, group);
         is_empty(destination, backlog.await)
     }
