@@ -273,10 +273,9 @@ impl Subject for Service<'_> {
         } else {
             // The user of `try` knows the group, but not the suite's name for it.
             let label = topics::spelling::group_setting(context, group);
-            is_empty(
-                &label,
-                stored_offsets::backlog(context, &context.names, TopicRole::Source, group).await,
-            )
+            let backlog =
+                stored_offsets::backlog(context, &context.names, TopicRole::Source, group);
+            is_empty(&label, backlog.await)
         };
         drop(query);
         if matches!(outcome, PollOutcome::Done(())) {
