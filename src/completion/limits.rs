@@ -3,8 +3,9 @@
 //!
 //! The judge applies `REACTION`, `UNKNOWN_TIMER`, `NACK_DELAY`, `TIME_SLACK`, `SLOWNESS_FACTOR`,
 //! `DEADLINE_SHARE`, `CRASH_LOOP_EXITS`, `REDELIVERY_LOOP`, `POISON_LOOP`, `STOP_PAUSE`,
-//! `STOP_EXITS`, `SERIAL_EVENTS`, `WITNESS_EVENTS`, `BOOKKEEPING_WORDS` and `OFFSET_WORDS` to saved
-//! histories too, so another value needs a new `verdict::REVISION`.
+//! `STOP_EXITS`, `SERIAL_EVENTS`, `WITNESS_EVENTS`, `BOOKKEEPING_WORDS`, `OFFSET_WORDS`,
+//! `DELIVERY_WORDS` and `FAILURE_WORDS` to saved histories too, so another value needs a new
+//! `verdict::REVISION`.
 
 use std::time::Duration;
 
@@ -138,6 +139,13 @@ limits! {
     /// Copies and gaps in the log may change a column with one of these in its name. The values
     /// cannot tell an offset from a count that takes a copy for a new event.
     OFFSET_WORDS: &str = "offset position entryid";
+    /// A retry may change a header, or an outermost field of a dead letter, with one of these in
+    /// its name, so it is not compared. Case and punctuation do not count.
+    DELIVERY_WORDS: &str = "attempt retry retries redeliver deliverycount reconsume offset \
+        partition originmessageid kafkadlt kafkaoriginal trace spanid baggage datadog b3";
+    /// These are not compared in a dead letter either, because its error depends on the fault. In
+    /// an output, an error is content.
+    FAILURE_WORDS: &str = "error exception failure reason cause stack";
 }
 
 /// How long a service may pause with work left. Only waiting tells a long timer from a stall.

@@ -1,13 +1,8 @@
 //! Recognises the fields of a message that describe its delivery instead of its event. Fault-free
 //! runs can agree on them, but a retry or a second publish rightly changes or adds them.
 
+use crate::completion::limits::{DELIVERY_WORDS, FAILURE_WORDS};
 use crate::evidence::event::table::TableKind;
-
-/// Parts of header names, in lower case and without punctuation.
-const DELIVERY_WORDS: &str = "attempt retry retries redeliver deliverycount reconsume offset \
-    partition originmessageid kafkadlt kafkaoriginal trace spanid baggage datadog b3";
-/// Which error a dead letter reports depends on the fault. In an output, an error is content.
-const FAILURE_WORDS: &str = "error exception failure reason cause stack";
 
 /// A dead letter may wrap the original message, so the outermost fields of its value count too.
 pub(super) fn is_delivery_metadata(kind: TableKind, column: &str) -> bool {
