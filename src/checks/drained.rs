@@ -87,7 +87,7 @@ impl Rule for DrainedSpec {
         } else if self_managed.is_empty() {
             tally.finish(format!("{messages}, no backlog"))
         } else {
-            tally.finish(format!("{messages} delivered to a service that commits none"))
+            tally.finish(format!("{messages} delivered to a service that keeps its own position"))
         }
     }
 }
