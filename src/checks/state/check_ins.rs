@@ -1,13 +1,14 @@
 //! Finds the tables in which a service's processes check in or hold a lock. A restart or a second
 //! instance changes their rows, whatever becomes of the events.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::footprints;
 use super::questions::Question;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::{Table, TableKind, events_in};
+use crate::names::interaction::{Dependency, Operation};
 
 /// With fewer events alone, a single write may be the effect of all of them.
 const MIN_STEPS: usize = 3;
@@ -17,6 +18,22 @@ fn heartbeat_tables(history: &History) -> impl Iterator<Item = &String> {
         Event::Heartbeat { table } => Some(table),
         _ => None,
     })
+}
+
+/// An ignored table has no snapshots, so only its statements can show a heartbeat.
+fn tables_written_at_rest(history: &History) -> impl Iterator<Item = &String> {
+    let mut is_at_rest_by_table = BTreeMap::new();
+    for event in history.global_events() {
+        let Event::Interacted(observed) = event else { continue };
+        let request = &observed.interaction;
+        let is_write =
+            request.dependency == Dependency::Database && request.operation == Operation::Write;
+        if is_write && observed.requests > 0 {
+            let is_at_rest = is_at_rest_by_table.entry(&request.object).or_insert(true);
+            *is_at_rest &= observed.is_sent_at_rest && !observed.has_ids;
+        }
+    }
+    is_at_rest_by_table.into_iter().filter_map(|(table, is_at_rest)| is_at_rest.then_some(table))
 }
 
 pub(super) fn has_heartbeat(history: &History, label: &str) -> bool {
@@ -34,7 +51,8 @@ fn is_written_by_events(serial: &History, label: &str) -> bool {
 pub(crate) fn tables(serial: &History) -> BTreeSet<String> {
     let has_footprints = footprints::of(serial).next().is_some();
     let is_check_in = |label: &&String| has_footprints && !is_written_by_events(serial, label);
-    heartbeat_tables(serial).filter(is_check_in).cloned().collect()
+    let candidates = heartbeat_tables(serial).chain(tables_written_at_rest(serial));
+    candidates.filter(is_check_in).cloned().collect()
 }
 
 /// Takes a table that differs, and a run with its two references.

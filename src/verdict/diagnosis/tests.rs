@@ -275,6 +275,18 @@ fn a_heartbeat_is_no_work_for_the_event_beside_it() {
 }
 
 #[test]
+fn an_ignored_table_has_a_heartbeat_if_all_its_statements_go_on_at_rest() {
+    let check_in = "a write 2, a killed, b deliver 2, b update 0 nodes, b ack 2";
+    for (statements, cause) in [
+        ("a at-rest 0 nodes UPDATE", Some(SkippedOnRedelivery)),
+        ("a at-rest 0 nodes DELETE, a at-work 0 nodes UPDATE", None),
+    ] {
+        let usual = format!("a alone 2, {statements}, {ONE_COMMIT}");
+        assert_causes(payments(0), &usual, &[(check_in, cause)]);
+    }
+}
+
+#[test]
 fn a_consumer_is_responsible_until_it_has_queued_the_event() {
     let usual = format!("{ONE_COMMIT}, a update 2 payments");
     let unqueued = "a write 2, a kill_before-write 2, a ack 2, a update 2 nodes, a killed";

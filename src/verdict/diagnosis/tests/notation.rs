@@ -97,6 +97,11 @@ fn contents(words: &[&str], event: &str, at_us: u64) -> Vec<Value> {
         "alone" => json!({"footprint": {"event": event, "began_us": at_us, "ended_us": 1000,
             "longest_pause_us": 0, "tables": []}}),
         "heartbeat" => json!({"heartbeat": {"table": arguments[0]}}),
+        "at-rest" | "at-work" => json!({"interacted": {
+            "interaction": {"worker": words[0], "dependency": "database", "operation": "write",
+                "object": arguments[0], "method": arguments[1]},
+            "requests": 1, "has_ids": false, "requests_by_event": {}, "first_times_us": [],
+            "last_us": at_us, "is_sent_at_rest": words[1] == "at-rest"}}),
         "join" => json!({"joined": {"process": process}}),
         "killed" => exited(json!({"signal": 9})),
         "crash" => exited(json!({"code": 1})),
