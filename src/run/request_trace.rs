@@ -18,7 +18,7 @@ use crate::evidence::secrets::redact_log;
 use crate::faults::target::Progress;
 use crate::names::ServerKind;
 use crate::names::interaction::Operation;
-use crate::wire::operation::{Meaning, Side};
+use crate::wire::operation::{FrameOperation, Meaning, Side};
 
 /// Generated SQL could otherwise grow the trace without limit.
 const MAX_REQUESTS: usize = 1000;
@@ -36,8 +36,29 @@ struct State {
     last_id_us: BTreeMap<Process, u64>,
 }
 
+struct Request {
+    target: RequestTarget,
+    written_table: Option<String>,
+}
+
+impl From<RequestTarget> for Request {
+    fn from(target: RequestTarget) -> Self {
+        Self { target, written_table: None }
+    }
+}
+
+impl Request {
+    fn statement(text: String, accesses: &[&FrameOperation]) -> Self {
+        let writes = accesses.iter().filter(|access| access.operation == Operation::Write);
+        let mut tables = BTreeSet::from_iter(writes.map(|write| &write.object));
+        let written_table = tables.pop_first().filter(|_| tables.is_empty()).cloned();
+        Self { target: RequestTarget::Statement(text), written_table }
+    }
+}
+
 impl RequestTrace {
-    fn push(&self, now_us: u64, process: &Process, target: RequestTarget, events: &[&String]) {
+    fn push(&self, now_us: u64, process: &Process, request: Request, events: &[&String]) {
+        let Request { target, written_table } = request;
         let state = &mut *self.0.lock();
         let key = (process.clone(), target);
         if state.requests.len() == MAX_REQUESTS && !state.requests.contains_key(&key) {
@@ -46,6 +67,7 @@ impl RequestTrace {
         let request = state.requests.entry(key).or_insert_with_key(|(_, target)| TracedRequest {
             process: process.clone(),
             target: target.clone(),
+            written_table,
             times_by_event: BTreeMap::new(),
             times_without_id: Vec::new(),
         });
@@ -83,13 +105,13 @@ fn is_traced_service(context: &UnitContext, process: &Process) -> bool {
 fn note<'a>(
     context: &UnitContext,
     process: &Process,
-    target: RequestTarget,
+    request: Request,
     events: impl Iterator<Item = &'a String>,
 ) {
     let Some(proxies) = context.proxies() else { return };
     let planned = events.filter(|event| workload::is_planned(event, context.unit.workload.events));
     let now_us = context.recorder.now_us();
-    proxies.request_trace.push(now_us, process, target, &Vec::from_iter(planned));
+    proxies.request_trace.push(now_us, process, request, &Vec::from_iter(planned));
 }
 
 pub(super) fn note_frame(
@@ -112,7 +134,7 @@ pub(super) fn note_frame(
             }
             _ => continue,
         };
-        note(context, process, target, request.events.iter());
+        note(context, process, target.into(), request.events.iter());
     }
     let Some(first) = accesses.first() else { return };
     let text = match &meaning.sql {
@@ -121,7 +143,7 @@ pub(super) fn note_frame(
         None => format!("{} {}", first.method, first.object),
     };
     let events = accesses.iter().flat_map(|access| &access.events);
-    note(context, process, RequestTarget::Statement(text), events);
+    note(context, process, Request::statement(text, &accesses), events);
 }
 
 pub(super) fn note_store_frame(
@@ -138,7 +160,7 @@ pub(super) fn note_store_frame(
         None => format!("{server}: {} {}", first.method, first.object),
     };
     let events = requests.iter().flat_map(|request| &request.events);
-    note(context, process, RequestTarget::Statement(text), events);
+    note(context, process, Request::statement(text, &requests), events);
 }
 
 pub(super) fn note_call(context: &UnitContext, call: &Call) {
@@ -150,7 +172,7 @@ pub(super) fn note_call(context: &UnitContext, call: &Call) {
             route: call.route(),
             has_idempotency_key: call.has_idempotency_key(),
         };
-        note(context, process, target, call.events().iter());
+        note(context, process, target.into(), call.events().iter());
     }
 }
 
@@ -186,7 +208,7 @@ mod tests {
         let trace = RequestTrace::default();
         for now_us in 1..300 {
             let events = if (100..200).contains(&now_us) { vec![&event] } else { Vec::new() };
-            trace.push(now_us, &process, RequestTarget::Statement(String::from("CALL p")), &events);
+            trace.push(now_us, &process, Request::statement(String::from("CALL p"), &[]), &events);
         }
         let request = trace.take_requests().remove(0);
         assert_eq!(request.times_without_id, [1, 99, 200, 299]);

@@ -195,7 +195,10 @@ pub(super) fn build_timeline(
         accounts.insert(key.clone(), account.clone());
     }
     let (lanes, entries) = if has_service && let [event] = events.as_slice() {
-        ServiceTimeline { unit, history, event, findings, marks }.lanes_and_entries(&accounts)
+        // Only a fault-free run shows which writes are heartbeats.
+        let check_in_tables = &BTreeSet::new();
+        ServiceTimeline { unit, history, event, findings, marks, check_in_tables }
+            .lanes_and_entries(&accounts)
     } else {
         fit_events(unit, history, &mut events, &accounts)
     };

@@ -63,6 +63,12 @@ pub struct CommittedWrite {
     pub(crate) changes: Vec<String>,
 }
 
+impl CommittedWrite {
+    pub(crate) fn commands_and_tables(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.changes.iter().filter_map(|change| change.split_once(' '))
+    }
+}
+
 /// When a process sent one kind of request. A fault may have kept it from arriving. Of many
 /// repetitions, only the first and the last are listed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,6 +76,9 @@ pub struct CommittedWrite {
 pub struct TracedRequest {
     pub(crate) process: Process,
     pub(crate) target: RequestTarget,
+    /// The table that a statement writes, if it writes exactly one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) written_table: Option<String>,
     /// On the clock of `Record::at_us`.
     pub(crate) times_by_event: BTreeMap<String, Vec<u64>>,
     pub(crate) times_without_id: Vec<u64>,

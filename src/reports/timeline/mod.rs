@@ -4,9 +4,11 @@
 mod log_lines;
 mod text;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::logs;
+use crate::checks::state::check_ins;
 use crate::evidence::source::HistorySource;
 use crate::plan::{Plan, Unit};
 use crate::verdict::timeline::TimelineEntryKind::End;
@@ -37,29 +39,47 @@ pub(crate) fn read(
     let event = event.map(String::from).or_else(|| cell.course.told.first().cloned())?;
     let loaded = source.load(&unit.id, true)?.ok()?;
     let history = &*loaded.excerpt(std::slice::from_ref(&event)).ok()?;
+    let reference = unit.state_check().and_then(|check| find_unit(check.references.first()?));
+    let (fault_free, check_in_tables) =
+        &reference.and_then(|unit| read_fault_free(unit, &event, source)).unwrap_or_default();
     let CellReport { findings, marks, course, .. } = cell;
-    let mut steps = ServiceTimeline { unit, history, event: &event, findings, marks }.steps();
+    let mut steps =
+        ServiceTimeline { unit, history, event: &event, findings, marks, check_in_tables }.steps();
     // Without a `state` check, the final state comes from the accounts of all events.
     if steps.iter().all(|step| step.entry.kind != End) && course.told.contains(&event) {
         let final_states = course.moments.iter().filter(|entry| entry.kind == End);
         steps.extend(final_states.cloned().map(Step::from));
     }
 
-    let reference = unit.state_check().and_then(|check| find_unit(check.references.first()?));
-    let fault_free = reference.and_then(|reference| fault_free_steps(reference, &event, source));
-    let rows = comparison::align(&fault_free.unwrap_or_default(), &steps);
+    let rows = comparison::align(fault_free, &steps);
     let printed = log_lines::read(dir, &logs::unit_folder(cell)?, history);
     let logs = log_lines::by_row(&printed, &rows, &event);
     Some(EventTimeline { first_difference: comparison::first_difference(&rows), event, rows, logs })
 }
 
-/// `None` if the fault-free run did not have the event.
-fn fault_free_steps(unit: &Unit, event: &String, source: HistorySource<'_>) -> Option<Vec<Step>> {
+/// The steps of the event, which are empty if the run did not have it, and the check-in tables.
+fn read_fault_free(
+    unit: &Unit,
+    event: &String,
+    source: HistorySource<'_>,
+) -> Option<(Vec<Step>, BTreeSet<String>)> {
     let loaded = source.load(&unit.id, true)?.ok()?;
     let history = &*loaded.excerpt(std::slice::from_ref(event)).ok()?;
     let marks = &EventAnomalies::default();
-    let steps = ServiceTimeline { unit, history, event, findings: &[], marks }.steps();
-    steps.iter().any(|step| step.is_work).then_some(steps)
+    let check_in_tables = check_ins::tables(loaded.global());
+    let timeline = ServiceTimeline {
+        unit,
+        history,
+        event,
+        findings: &[],
+        marks,
+        check_in_tables: &check_in_tables,
+    };
+    let mut steps = timeline.steps();
+    if !steps.iter().any(|step| step.is_work) {
+        steps.clear();
+    }
+    Some((steps, check_in_tables))
 }
 
 impl EventTimeline {

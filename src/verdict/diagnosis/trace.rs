@@ -128,7 +128,7 @@ impl<'a> Trace<'a> {
         let (events, process, action, at_us) = match &record.event {
             Event::Committed(write) if self.is_ambiguous(write) => return Vec::new(),
             Event::Committed(write) => {
-                let changes = write.changes.iter().filter_map(|text| sql_change(text)).collect();
+                let changes = sql_changes(write);
                 let action = (Operation::Commit, Status::Applied(changes));
                 (std::slice::from_ref(&write.event), &write.process, action, write.committed_us)
             }
@@ -285,15 +285,16 @@ fn sql_error(code: &str) -> ServerError {
     ServerError { kind, code: describe_error_code(code) }
 }
 
-/// Reads the stored form of a change, such as `INSERT payments`.
-pub(super) fn sql_change(stored: &str) -> Option<Change> {
-    let (command, table) = stored.split_once(' ')?;
-    let kind = match command {
-        "INSERT" => ChangeKind::Create,
-        "DELETE" => ChangeKind::Delete,
-        _ => ChangeKind::Update,
+pub(super) fn sql_changes(write: &CommittedWrite) -> Vec<Change> {
+    let to_change = |(command, table): (&str, &str)| {
+        let kind = match command {
+            "INSERT" => ChangeKind::Create,
+            "DELETE" => ChangeKind::Delete,
+            _ => ChangeKind::Update,
+        };
+        Change { kind, target: table.to_owned() }
     };
-    Some(Change { kind, target: table.to_owned() })
+    write.commands_and_tables().map(to_change).collect()
 }
 
 fn call_status(call: &HttpCall) -> Status {

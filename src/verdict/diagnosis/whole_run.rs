@@ -2,7 +2,7 @@
 
 use super::cause::{CauseKind, LikelyCause};
 use super::step::Step;
-use super::trace::{Trace, sql_change};
+use super::trace::{Trace, sql_changes};
 use crate::checks::state::changes::TableChanges;
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -55,7 +55,7 @@ pub(super) fn applied_duplicates(
     let commits = Vec::from_iter(trace.all_steps().filter(|step| step.is(Commit)));
     trace.history.events().find_map(|event| {
         let Event::Committed(write) = event else { return None };
-        let changes = Vec::from_iter(write.changes.iter().filter_map(|text| sql_change(text)));
+        let changes = sql_changes(write);
         if !stored.iter().all(|table| changes.iter().any(|change| change.target == table.name)) {
             return None;
         }

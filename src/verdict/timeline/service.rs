@@ -56,6 +56,8 @@ pub(crate) struct ServiceTimeline<'a> {
     pub event: &'a String,
     pub findings: &'a [Finding],
     pub marks: &'a EventAnomalies,
+    /// Writes to these tables that name no event are heartbeats, and are left out.
+    pub check_in_tables: &'a BTreeSet<String>,
 }
 
 impl<'a> ServiceTimeline<'a> {
@@ -85,7 +87,7 @@ impl<'a> ServiceTimeline<'a> {
 
     fn all_steps(&self, builder: &mut TimelineBuilder<'a>, accounts: &EventAccounts) -> Vec<Step> {
         let fault_entries = faults::entries(self.unit, self.history, builder);
-        let mut steps = requests::steps(self.history, self.event, builder);
+        let mut steps = requests::steps(self, builder);
         steps.extend(requests::api_steps(self.history, self.event, builder));
         steps.extend(steps::traced(self, builder, &fault_entries));
         steps.extend(steps::overtakers(self, builder));

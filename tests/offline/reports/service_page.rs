@@ -62,6 +62,13 @@ fn a_run_without_statements_or_logs_has_both_timelines_and_no_internal_terms() {
 }
 
 #[test]
+fn a_timeline_leaves_out_the_heartbeats_of_an_ignored_table() {
+    let [page, _] = reports("recordings/kafka-check-in.tar.gz", |_| {});
+    let timeline = page.split(">Without faults<").nth(1).unwrap().split("</table>").next().unwrap();
+    assert!(timeline.contains("INSERT INTO invoices") && !timeline.contains("locks"), "{timeline}");
+}
+
+#[test]
 fn a_log_line_stays_text() {
     let [page, _] =
         reports(WITH_DETAILS, |out| edit_logs(out, |log| log.replace("cannot", "<img>\u{1b}")));

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::step::ChangeKind;
-use super::super::trace::sql_change;
+use super::super::trace::sql_changes;
 use crate::checks::state::changes::TableChanges;
 use crate::checks::state::failed_requests::request_in_flight;
 use crate::evidence::History;
@@ -103,7 +103,7 @@ impl<'a> Outputs<'a> {
             let Event::Delivered { process: receiver, .. } = &record.event else { return false };
             receiver == process && record.at_us <= at_us
         });
-        for change in write.changes.iter().filter_map(|text| sql_change(text)) {
+        for change in sql_changes(write) {
             let Some(output) = self.add(process, change.target, at_us) else { return };
             if change.kind == ChangeKind::Create {
                 output.created.extend(event);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Step, steps};
+use super::{ServiceTimeline, Step, steps};
 use crate::checks::state::failed_requests::{request_in_flight, sent_requests};
 use crate::evidence::History;
 use crate::evidence::event::trace::{RequestTarget, TracedAction, TracedRequest};
@@ -17,7 +17,8 @@ pub(super) fn all(history: &History) -> impl Iterator<Item = &TracedRequest> {
     })
 }
 
-pub(super) fn steps(history: &History, event: &str, builder: &TimelineBuilder<'_>) -> Vec<Step> {
+pub(super) fn steps(timeline: &ServiceTimeline<'_>, builder: &TimelineBuilder<'_>) -> Vec<Step> {
+    let (history, event) = (timeline.history, timeline.event.as_str());
     let mut errors = steps::of_event(history, event);
     errors.retain(|step| matches!(step.action, TracedAction::SqlError(_)));
     let mut work_by_process = BTreeMap::new();
@@ -33,8 +34,10 @@ pub(super) fn steps(history: &History, event: &str, builder: &TimelineBuilder<'_
         let step_at = |at_us: u64| (!is_retry(at_us)).then(|| step(request, at_us, event, builder));
         let own_times = request.times_by_event.get(event).into_iter().flatten();
         steps.extend(own_times.copied().filter_map(step_at));
+        let table = request.written_table.as_ref();
+        let is_heartbeat = table.is_some_and(|table| timeline.check_in_tables.contains(table));
         // If other requests of this kind have ids, those without one found no work.
-        if request.times_by_event.is_empty() {
+        if request.times_by_event.is_empty() && !is_heartbeat {
             let work =
                 work_by_process.entry(process).or_insert_with(|| Work::of(history, process, event));
             let mut near_times = work.times_near_event(&request.times_without_id);

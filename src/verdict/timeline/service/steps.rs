@@ -47,9 +47,15 @@ pub(super) fn traced(
     let mut steps = of_event(history, event);
     steps.retain(|step| timeline.is_service(&step.process));
 
+    let is_heartbeat = |write: &CommittedWrite| {
+        write.commands_and_tables().all(|(_, table)| timeline.check_in_tables.contains(table))
+    };
+    let mut writes_without_id = writes_of(history, "");
+    writes_without_id.retain(|write| !is_heartbeat(write));
+
     let mut entries = Vec::new();
     let mut write_by_step: BTreeMap<usize, &CommittedWrite> = BTreeMap::new();
-    for write in writes_of(history, event).into_iter().chain(writes_of(history, "")) {
+    for write in writes_of(history, event).into_iter().chain(writes_without_id) {
         match commit_index(&steps, write) {
             Some(index) if !write_by_step.contains_key(&index) => {
                 write_by_step.insert(index, write);
