@@ -121,7 +121,9 @@ async fn starts_after_backlog(
         return Ok(false);
     }
     let committed = context.broker.cursor(names, role, group).await?;
-    let Some(resumed) = advance(&committed, &starts) else { return Ok(false) };
+    let counts = context.progress().event_counts();
+    let has_received_all = counts.received >= counts.confirmed;
+    let Some(resumed) = advance(&committed, &starts, has_received_all) else { return Ok(false) };
     // Offsets alone cannot tell, because a transaction marker takes one too.
     let mut is_skipped = true;
     let mut examine = |entries: Vec<LogEntry>| {
@@ -160,15 +162,20 @@ fn running_readers(context: &UnitContext, topic: &str, group: &str) -> Vec<Proce
     workers.flat_map(|worker| context.services().running_instances(worker)).collect()
 }
 
-/// Moves each committed offset up to its start, or returns `None` if none moves. Without a
-/// committed offset, a start at the end is only the client's reset policy.
-fn advance(cursor: &Cursor, starts: &BTreeMap<i32, i64>) -> Option<Cursor> {
+/// Moves each partition up to its start, or returns `None` if none moves. Without a committed
+/// offset, a start after events that were never received is only the client's reset policy.
+fn advance(cursor: &Cursor, starts: &BTreeMap<i32, i64>, has_received_all: bool) -> Option<Cursor> {
     let Cursor::Committed(committed) = cursor else { return None };
-    let advance_one = |&(partition, next): &(i32, i64)| {
-        (partition, starts.get(&partition).map_or(next, |start| next.max(*start)))
-    };
-    let advanced = Vec::from_iter(committed.iter().map(advance_one));
-    (advanced != *committed).then_some(Cursor::Committed(advanced))
+    let mut offsets = BTreeMap::from_iter(committed.iter().copied());
+    let mut has_moved = false;
+    for (&partition, &start) in starts {
+        let next = offsets.get(&partition).copied().or(has_received_all.then_some(0));
+        if next.is_some_and(|next| next < start) {
+            offsets.insert(partition, start);
+            has_moved = true;
+        }
+    }
+    has_moved.then(|| Cursor::Committed(offsets.into_iter().collect()))
 }
 
 #[cfg(test)]
@@ -216,13 +223,21 @@ mod tests {
     }
 
     #[test]
-    fn a_start_advances_only_the_existing_commit_of_its_partition() {
+    fn a_start_advances_only_its_own_partition() {
         let cursor = Cursor::Committed(vec![(0, 7), (1, 3)]);
-        let with_start = |partition, offset| advance(&cursor, &[(partition, offset)].into());
+        let with_start = |partition, offset| advance(&cursor, &[(partition, offset)].into(), true);
         assert_eq!(with_start(0, 8), Some(Cursor::Committed(vec![(0, 8), (1, 3)])));
         assert_eq!(with_start(0, 7), None);
         assert_eq!(with_start(0, 6), None);
-        assert_eq!(with_start(2, 8), None);
-        assert_eq!(advance(&Cursor::Absent, &[(0, 8)].into()), None);
+        assert_eq!(with_start(2, 0), None);
+        assert_eq!(advance(&Cursor::Absent, &[(0, 8)].into(), true), None);
+    }
+
+    #[test]
+    fn a_start_without_a_commit_counts_only_if_every_event_was_received() {
+        let uncommitted = Cursor::Committed(Vec::new());
+        let starts = &[(0, 8)].into();
+        assert_eq!(advance(&uncommitted, starts, true), Some(Cursor::Committed(vec![(0, 8)])));
+        assert_eq!(advance(&uncommitted, starts, false), None);
     }
 }
