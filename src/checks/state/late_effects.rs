@@ -136,7 +136,7 @@ fn input_times(history: &History) -> Vec<u64> {
 
 /// The commands with which a transaction changed a table.
 fn commands<'a>(write: &'a CommittedWrite, label: &str) -> Vec<&'a str> {
-    let changes = write.changes.iter().filter_map(|change| change.split_once(' '));
+    let changes = write.commands_and_tables();
     changes.filter(|(_, name)| *name == label).map(|(command, _)| command).collect()
 }
 

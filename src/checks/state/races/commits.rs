@@ -84,8 +84,6 @@ pub(super) fn compare_unnamed(history: &History, serial: &[&History], label: &st
 }
 
 fn count(commits: &[&CommittedWrite], event: &str, label: &str) -> usize {
-    let is_of_table =
-        |change: &String| change.split_once(' ').is_some_and(|(_, name)| name == label);
     let of_event = commits.iter().filter(|write| write.event == event);
-    of_event.filter(|write| write.changes.iter().any(is_of_table)).count()
+    of_event.filter(|write| write.commands_and_tables().any(|(_, table)| table == label)).count()
 }

@@ -84,7 +84,7 @@ fn ranks_by_place(run: &RiskRun<'_>, history: &History) -> BTreeMap<Place, Ranks
     for record in history.records() {
         match &record.event {
             Event::Committed(write) => {
-                for (_, table) in write.changes.iter().filter_map(|change| change.split_once(' ')) {
+                for (_, table) in write.commands_and_tables() {
                     note(table.to_owned(), None, &write.event, write.committed_us);
                 }
             }
