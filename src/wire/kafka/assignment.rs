@@ -73,13 +73,7 @@ fn owned_at_heartbeat(api: Api, rest: &[u8], index: &EventIndex) -> Option<Parti
     let body = &mut BodyReader::of_request(api, rest)?;
     body.epoch_after_member()?;
     body.string()?; // instance id
-    body.string()?; // rack
-    body.skip(4)?; // rebalance timeout
-    for _ in 0..body.array_length()? {
-        body.string()?; // topic
-    }
-    body.skip_string_since(1)?; // topic pattern
-    body.string()?; // assignor
+    body.heartbeat_assignor()?;
     if *body.rest.first()? == NULL_ARRAY { None } else { partitions(body, index) }
 }
 

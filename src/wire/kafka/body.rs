@@ -188,19 +188,35 @@ impl<'a> BodyReader<'a> {
         self.i32()
     }
 
-    /// Reads a consumer's `JoinGroup` request after its group id. Returns the subscription for the
-    /// first assignor; the others have the same topics and partitions.
-    pub fn join_subscription(&mut self) -> Option<Self> {
+    /// Reads a `JoinGroup` request after its group id, up to its assignors, and returns the
+    /// group instance id. `None` if the member is not a consumer.
+    pub fn join_instance_id(&mut self) -> Option<&'a [u8]> {
         self.skip(4)?; // session timeout
         self.skip_since(1, 4)?; // rebalance timeout
         self.string()?; // member id
-        self.skip_string_since(5)?; // group instance id
-        if self.string()? != b"consumer" {
-            return None;
-        }
+        let instance_id = if self.api.version >= 5 { self.string()? } else { &[] };
+        (self.string()? == b"consumer").then_some(instance_id)
+    }
+
+    /// Reads on to the subscription for the first assignor. The others have the same topics and
+    /// partitions.
+    pub fn join_subscription(&mut self) -> Option<Self> {
+        self.join_instance_id()?;
         self.array_length()?; // assignors
         self.string()?; // name
         self.embedded()
+    }
+
+    /// Reads a `ConsumerGroupHeartbeat` request after its instance id, up to its owned
+    /// partitions, and returns the assignor.
+    pub fn heartbeat_assignor(&mut self) -> Option<&'a [u8]> {
+        self.string()?; // rack
+        self.skip(4)?; // rebalance timeout
+        for _ in 0..self.array_length()? {
+            self.string()?; // topic
+        }
+        self.skip_string_since(1)?; // topic pattern
+        self.string()
     }
 
     /// Reads a subscription or an assignment, which always has the classic encoding.

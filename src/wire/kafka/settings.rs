@@ -63,13 +63,7 @@ fn fetch(body: &mut BodyReader<'_>) -> Option<Vec<ClientSetting>> {
 
 fn join_group(body: &mut BodyReader<'_>) -> Option<Vec<ClientSetting>> {
     body.string()?; // group
-    body.skip(4)?; // session timeout
-    body.skip_since(1, 4)?; // rebalance timeout
-    body.string()?; // member id
-    let is_static = body.api.version >= 5 && !body.string()?.is_empty();
-    if body.string()? != b"consumer" {
-        return None;
-    }
+    let is_static = !body.join_instance_id()?.is_empty();
     let assignors = body.list(|body| {
         let name = body.string()?;
         body.bytes()?; // subscription
@@ -84,13 +78,7 @@ fn joining_heartbeat(body: &mut BodyReader<'_>) -> Option<Vec<ClientSetting>> {
         return None;
     }
     let is_static = !body.string()?.is_empty();
-    body.string()?; // rack
-    body.skip(4)?; // rebalance timeout
-    for _ in 0..body.array_length()? {
-        body.string()?; // topic
-    }
-    body.skip_string_since(1)?; // topic pattern
-    let assignor = body.string()?;
+    let assignor = body.heartbeat_assignor()?;
     let assignors = if assignor.is_empty() { Vec::new() } else { vec![assignor_name(assignor)] };
     Some(member_settings(GroupProtocol::Consumer, assignors, is_static))
 }
