@@ -10,13 +10,14 @@ use crate::names::{BrokerKind, Level};
 
 /// The set of each report revision, oldest first. Never edit a released set: saved reports
 /// depend on it.
-const SETS: [&str; 6] = [
+const SETS: [&str; 7] = [
     include_str!("official/revision-1.txt"),
     include_str!("official/revision-2.txt"),
     include_str!("official/revision-3.txt"),
     include_str!("official/revision-4.txt"),
     include_str!("official/revision-5.txt"),
     include_str!("official/revision-6.txt"),
+    include_str!("official/revision-7.txt"),
 ];
 /// Stands for every client library without `client_options` of its own.
 const ANY_LIBRARY: &str = "*";
@@ -128,7 +129,7 @@ mod tests {
     use crate::suite::vocabulary::CONTRACT_VERSION;
 
     /// The sets up to this revision are released, so the test does not rewrite them.
-    const RELEASED_REVISION: usize = 5;
+    const RELEASED_REVISION: usize = 6;
 
     fn unpinned_target(broker: BrokerKind, library: &str) -> UnitTarget {
         UnitTarget {
