@@ -186,6 +186,8 @@ mod v0_2;
 mod v0_3;
 #[path = "released_api/v0_4/mod.rs"]
 mod v0_4;
+#[path = "released_api/v0_5/mod.rs"]
+mod v0_5;
 #[path = "released_api/verdict.rs"]
 mod verdict;
 #[path = "released_api/workers.rs"]
