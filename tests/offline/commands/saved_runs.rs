@@ -221,6 +221,40 @@ fn the_suites_that_the_fifth_release_generated_can_be_planned() {
 }
 
 #[test]
+fn the_runs_of_the_sixth_release_verify_and_keep_their_verdicts() {
+    let saved = SavedRuns::from_archives(&["d66d24c2"]);
+    run(&["verify", &saved.path("merged/conformance.yaml")]).expect_exit_code(0);
+    for (name, code, text) in [
+        ("merged", 0, "11 pass"),
+        ("try-pass/out", 0, "2 pass"),
+        ("try-fail/out", 1, "e-0007 processed twice"),
+        ("against/out", 0, "NO REGRESSION against old"),
+        ("race/out", 1, "e-0004 and e-0005 overlapped"),
+    ] {
+        let dir = saved.path(name);
+        let summary = || read_json(&Path::new(&dir).join("report.json"))["summary"].take();
+        let released_summary = summary();
+        run(&["verify", &dir]).expect_exit_code(0);
+        assert_stdout(&run(&["judge", &dir]), code, text);
+        assert_eq!(summary(), released_summary, "{name}");
+    }
+}
+
+#[test]
+fn the_suites_that_the_sixth_release_generated_can_be_planned() {
+    let saved = SavedRuns::from_archives(&["d66d24c2"]);
+    for (name, cell) in [
+        ("scripts.yaml", "vary/seed-2@kafka"),
+        ("try-pass", "try/failing-then-killed@kafka"),
+        ("try-fail", "try/emptied-topic@kafka"),
+        ("against", "try/idle-member@kafka"),
+        ("race", "try/overlap-1b@kafka"),
+    ] {
+        assert_stdout(&run(&["plan", &saved.path(name)]), 0, cell);
+    }
+}
+
+#[test]
 fn a_saved_run_with_interaction_faults_verifies_and_keeps_its_failure() {
     let saved = SavedRuns::from_archives(&["revision-4"]);
     let dir = saved.path("interactions/out");
