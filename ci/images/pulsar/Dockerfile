@@ -15,3 +15,5 @@ USER 10000:0
 COPY warm-up /tmp/warm-up
 RUN bash /tmp/warm-up
 EXPOSE 6650 8080
+# The runner builds an image again that lacks this label, if it needs a cluster.
+LABEL dev.ackproof.cluster=true
