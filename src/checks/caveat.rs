@@ -27,6 +27,12 @@ pub(crate) enum Caveat {
         purpose: Purpose,
     },
     UnrecoveredApi,
+    /// The path expects this, so a cell passes although its upgrade or rollback did not happen.
+    RefusedData {
+        version: String,
+        written_by: String,
+        last_log_line: String,
+    },
     /// Any of those, from a report that has only its text.
     Rendered(String),
 }
@@ -71,6 +77,11 @@ impl fmt::Display for Caveat {
             Self::UnrecoveredApi => {
                 f.write_str("the last requests failed too, so the API was not seen to recover")
             }
+            Self::RefusedData { version, written_by, last_log_line } => write!(
+                f,
+                "{version} cannot start on the data of {written_by}, as the upgrade path declares: \
+                 {last_log_line}"
+            ),
             Self::Rendered(text) => f.write_str(text),
         }
     }

@@ -1,16 +1,19 @@
 //! Check `takes_over`: after an upgrade or rollback, the server accepts or rejects the existing
 //! data as the upgrade path declares.
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::caveat::Caveat;
 use super::finding::{Tally, format_count};
 use super::{Examination, Named, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
 use crate::names::EvidenceSource;
 use crate::spec::FaultSpec;
-use crate::spec::swap::UpgradeOutcome;
+use crate::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome};
 
 /// Requires each version to accept another version's data, or to reject it if the upgrade path
 /// declares that.
@@ -29,6 +32,7 @@ impl Rule for TakesOverSpec {
         };
         let mut accepted = 0;
         let mut rejected = 0;
+        let mut caveats = BTreeSet::new();
         for fault in &scope.faults {
             let FaultSpec::Swap(swap) = fault else { continue };
             let version = path.version(swap.to);
@@ -50,7 +54,10 @@ impl Rule for TakesOverSpec {
                     (None, _) if !is_ready => {
                         tally.mark_check_undecided(format!("{version} never became ready"))
                     }
-                    (Some(_), UpgradeOutcome::Refuses) => rejected += 1,
+                    (Some(reason), UpgradeOutcome::Refuses) => {
+                        rejected += 1;
+                        caveats.extend(refusal_caveat(path, swap, reason));
+                    }
                     (None, UpgradeOutcome::TakesOver) => accepted += 1,
                     (Some(reason), UpgradeOutcome::TakesOver) => {
                         tally.fail_check(format!("{version} rejected the data: {reason}"));
@@ -64,6 +71,18 @@ impl Rule for TakesOverSpec {
         }
         let accepted = format_count(accepted, "time");
         let rejected = format_count(rejected, "time");
-        tally.finish(format!("data accepted {accepted}, rejected as expected {rejected}"))
+        let mut examination =
+            tally.finish(format!("data accepted {accepted}, rejected as expected {rejected}"));
+        caveats.into_iter().for_each(|caveat| examination.add_caveat(caveat));
+        examination
     }
+}
+
+/// `None` if the scenario itself asks for the refusal, and so says that in its title.
+fn refusal_caveat(path: &ServerUpgradePath, swap: &SwapSpec, reason: &str) -> Option<Caveat> {
+    swap.expects.is_none().then(|| Caveat::RefusedData {
+        version: format!("{} {}", path.server, path.version(swap.to)),
+        written_by: path.version(swap.to.other()).to_owned(),
+        last_log_line: reason.trim().lines().next_back().unwrap_or_default().to_owned(),
+    })
 }

@@ -11,7 +11,7 @@ use super::restart::ShutdownMode;
 use super::version::Version;
 use crate::names::{ID_PATTERN, ServerKind};
 
-/// Upgrades or rolls back a server on the same data. A cluster is changed one broker at a time.
+/// Upgrades or rolls back a server on the same data. A cluster is changed one node at a time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SwapSpec {
@@ -68,6 +68,10 @@ impl UpgradeSide {
     /// Lets serde omit the default value.
     pub fn is_new(&self) -> bool {
         *self == Self::New
+    }
+
+    pub(crate) fn other(self) -> Self {
+        if self.is_new() { Self::Old } else { Self::New }
     }
 }
 
