@@ -19,6 +19,8 @@ const MAX_LINE_BYTES: u64 = 64 * 1024;
 const MAX_LOG_BYTES: u64 = 256 * 1024 * 1024;
 /// Lines are grouped by this many words without digits, starting at the log level.
 const KEY_WORD_COUNT: usize = 10;
+/// Every new bookie logs this as an error.
+const FIRST_START_OF_A_BOOKIE: &str = "(this is okay if it is the first time starting this bookie";
 
 /// Similar log lines, with the first of them as the example.
 #[derive(Debug)]
@@ -110,6 +112,9 @@ fn error_message(line: &str) -> Option<&str> {
     if !line.trim_start_matches('[').starts_with(|c: char| c.is_ascii_digit()) {
         return None;
     }
+    if line.contains(FIRST_START_OF_A_BOOKIE) {
+        return None;
+    }
     let levels = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"];
     let level = line.split(' ').find(|word| levels.contains(word))?;
     matches!(level, "ERROR" | "FATAL").then_some(line[line.find(level)?..].trim_end())
@@ -124,6 +129,7 @@ mod tests {
         let log = "[2026-01-02 03:04:05,006] INFO state is ERROR now\n\
             [2026-01-02 03:04:05,007] ERROR [Broker id=1] Cannot append to orders-0\n\
             \tlevel = ERROR \n\
+            2026-01-02 ERROR No mark (this is okay if it is the first time starting this bookie\n\
             [2026-01-02 03:04:05,008] ERROR [Broker id=2] Cannot append to orders-13\n\
             2026-01-02T03:04:05,009 [main] FATAL a.Bookie - Shutting down";
         let mut errors = BrokerErrors::default();
@@ -133,6 +139,6 @@ mod tests {
         let groups: Vec<_> =
             groups.map(|group| (group.count, &*group.location, &*group.example)).collect();
         let append = (2, "log:2", "ERROR [Broker id=1] Cannot append to orders-0");
-        assert_eq!(groups, [(1, "log:5", "FATAL a.Bookie - Shutting down"), append]);
+        assert_eq!(groups, [(1, "log:6", "FATAL a.Bookie - Shutting down"), append]);
     }
 }
