@@ -10,6 +10,7 @@ pub(crate) mod identity;
 pub(crate) mod interaction;
 pub(crate) mod message_time;
 pub(crate) mod properties;
+pub(crate) mod pulsar_node;
 mod semantics;
 pub(crate) mod setting_names;
 pub(crate) mod syntax;

@@ -2,6 +2,7 @@
 //! resumed. Time without a running worker or a pending message does not count.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 use rustc_hash::FxHashMap;
 
@@ -84,9 +85,22 @@ pub(crate) fn measure_outages(
     mut successes: Vec<ClientSuccess>,
 ) -> OutageMetrics {
     successes.sort_unstable_by_key(|success| success.seq);
+    measure_outages_in(0..=u64::MAX, history, &successes)
+}
+
+/// Measures only the outages whose records have these sequence numbers, such as that of one node in
+/// a rolling upgrade. `successes` are in order.
+pub(crate) fn measure_outages_in(
+    records: RangeInclusive<u64>,
+    history: &History,
+    successes: &[ClientSuccess],
+) -> OutageMetrics {
     let mut tracker = OutageTracker::default();
-    let mut global_records = history.global_records().peekable();
-    for success in &successes {
+    let is_measured = |record: &&Record| {
+        !matches!(record.event, Event::Fault(_)) || records.contains(&record.seq)
+    };
+    let mut global_records = history.global_records().filter(is_measured).peekable();
+    for success in successes {
         while let Some(record) = global_records.next_if(|record| record.seq < success.seq) {
             tracker.on_record(record);
         }

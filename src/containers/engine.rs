@@ -207,13 +207,19 @@ fn container_request(
 ) -> testcontainers::ContainerRequest<GenericImage> {
     let (repository, tag) = image.rsplit_once(':').unwrap_or((image, "latest"));
     let network = spec.seat.as_ref().map(|member| member.network.clone());
+    let is_pulsar_node = spec.pulsar_node().is_some();
     let mut request = GenericImage::new(repository, tag)
         .with_container_name(name)
         .with_labels(labels.clone())
         .with_cmd(spec.command.clone())
         .with_mount(Mount::volume_mount(name, spec.data_path.clone()))
         .with_startup_timeout(START_TIMEOUT)
-        .with_host_config_modifier(move |config| confine(config, memory_mb, network.as_deref()));
+        .with_host_config_modifier(move |config| {
+            confine(config, memory_mb, network.as_deref());
+            if is_pulsar_node {
+                keep_lookups_local(config);
+            }
+        });
     for (variable, value) in &spec.env {
         request = request.with_env_var(variable, value);
     }
@@ -236,6 +242,13 @@ fn confine(config: &mut HostConfig, memory_mb: Option<u32>, network: Option<&str
             binding.host_ip = Some(String::from("127.0.0.1"));
         }
     }
+}
+
+/// Docker passes the name of a stopped container on to the host's resolver, which can be slow to
+/// refuse it, or resolve it to another machine. Nothing listens on this address.
+fn keep_lookups_local(config: &mut HostConfig) {
+    config.dns = Some(vec![String::from("127.0.0.1")]);
+    config.dns_search = Some(vec![String::from(".")]);
 }
 
 fn is_port_taken(engine_message: &str) -> bool {

@@ -83,7 +83,12 @@ pub async fn resolve(
     if choice != ImageChoice::Upstream
         && let Some(image) = find_candidate(engine, local, "local", &mut failures).await
     {
-        return Ok(image);
+        if spec.pulsar_node().is_none() || !is_standalone_only(engine, local).await {
+            return Ok(image);
+        }
+        tracing::warn!("{local} can run only a standalone server; building it again");
+        build(spec, recipes).await?;
+        return find_or_pull(engine, local, "local", None).await;
     }
     if choice != ImageChoice::Local {
         if let Some(image) = find_candidate(engine, &upstream, "upstream", &mut failures).await {
@@ -116,6 +121,13 @@ pub async fn resolve(
     }
     let context = format!("no image for {} {}", spec.kind, spec.pin);
     Err(EnvError::new(context, format!("{}\n{}", failures.join("; "), remedy(spec, &upstream))))
+}
+
+/// Whether the image comes from a recipe that lacked the commands of a cluster's roles.
+async fn is_standalone_only(engine: &DockerEngine, name: &str) -> bool {
+    let image = engine.docker().inspect_image(name).await.ok();
+    let labels = image.and_then(|image| image.config?.labels).unwrap_or_default();
+    labels.contains_key("dev.ackproof.recipe") && !labels.contains_key("dev.ackproof.cluster")
 }
 
 /// A pinned image has no alternative: neither `--images` nor a registry prefix applies to it.

@@ -26,16 +26,18 @@ impl ServerLogs {
     pub(crate) async fn save(&self, containers: &[Arc<ServerContainer>]) {
         for container in containers {
             let spec = container.spec();
-            let Some(path) = self.next_path(spec.kind, &spec.pin) else { return };
+            let node = spec.pulsar_node().map(|node| format!("-{}", node.slug()));
+            let node = node.unwrap_or_default();
+            let Some(path) = self.next_path(spec.kind, &(spec.pin.clone() + &node)) else { return };
             if let Err(error) = container.save_log(&path).await {
                 tracing::warn!(%error, "cannot save a server log");
             }
         }
     }
 
-    fn next_path(&self, kind: ServerKind, pin: &str) -> Option<PathBuf> {
+    fn next_path(&self, kind: ServerKind, version_and_node: &str) -> Option<PathBuf> {
         let folder = self.folder.as_ref()?;
-        let name = format!("{kind}-{pin}");
+        let name = format!("{kind}-{version_and_node}");
         let mut counts = self.counts.lock();
         let count = counts.entry(name.clone()).or_insert(0);
         *count += 1;

@@ -1,6 +1,7 @@
 //! Describes a server's container as plain data: image, command, environment, ports and volume.
 
 use crate::names::ServerKind;
+use crate::names::pulsar_node::PulsarNode;
 
 /// A server's ports on 127.0.0.1 and its position in a cluster, all chosen before it starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,18 +38,25 @@ pub struct ClusterMember {
 impl ClusterMember {
     /// All members of a cluster. Their containers are named after the network.
     pub fn all(network: &str, nodes: u32) -> impl Iterator<Item = Self> {
-        let hosts: Vec<String> = (1..=nodes).map(|number| format!("{network}-{number}")).collect();
-        let network = network.to_owned();
-        (1..=nodes).map(move |number| Self {
-            number,
-            hosts: hosts.clone(),
-            network: network.clone(),
-        })
+        let hosts = (1..=nodes).map(|number| format!("{network}-{number}")).collect();
+        Self::with_hosts(network.to_owned(), hosts)
+    }
+
+    /// All members of a Pulsar cluster with this many brokers, in the order in which they start.
+    pub(crate) fn of_pulsar(network: &str, brokers: u32) -> impl Iterator<Item = Self> {
+        let hosts = PulsarNode::all(brokers).map(|node| format!("{network}-{}", node.slug()));
+        Self::with_hosts(network.to_owned(), hosts.collect())
+    }
+
+    fn with_hosts(network: String, hosts: Vec<String>) -> impl Iterator<Item = Self> {
+        let numbers = (1..).take(hosts.len());
+        numbers.map(move |number| Self { number, hosts: hosts.clone(), network: network.clone() })
     }
 
     /// The node's host name, which is also the name of its container.
     pub fn host_name(&self) -> String {
-        format!("{}-{}", self.network, self.number)
+        let listed = self.hosts.get((self.number as usize).wrapping_sub(1));
+        listed.cloned().unwrap_or_else(|| format!("{}-{}", self.network, self.number))
     }
 }
 
@@ -76,4 +84,12 @@ pub struct ServerSpec {
     /// A command that prints the version inside the running container, for a server whose protocol
     /// does not report it.
     pub attest_command: Option<Vec<String>>,
+}
+
+impl ServerSpec {
+    /// Set for a node of a Pulsar cluster.
+    pub(crate) fn pulsar_node(&self) -> Option<PulsarNode> {
+        let member = self.seat.as_ref().filter(|_| self.kind == ServerKind::Pulsar)?;
+        Some(PulsarNode::numbered(member.number))
+    }
 }

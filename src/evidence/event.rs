@@ -34,6 +34,7 @@ pub use self::read::{AuditRow, LogEntry, ReadKind, TopicCounts};
 pub use self::table::Table;
 pub use self::trace::{CommittedWrite, TracedStep};
 use super::cursor::Cursor;
+use crate::names::pulsar_node::PulsarNode;
 use crate::names::{
     CallOutcome, Cause, Failpoint, Operation, Position, Properties, Role, RowStatus, ServerKind,
     TopicRole,
@@ -472,7 +473,8 @@ pub enum SettleStep {
 #[serde(deny_unknown_fields)]
 pub struct ContainerState {
     pub server: ServerKind,
-    /// The broker's number in its cluster, from 1. `None` for a standalone server.
+    /// The node's number in its cluster, from 1. `None` for a standalone server. In a Pulsar
+    /// cluster, 1 is ZooKeeper, 2 to 4 are the bookies, and the brokers follow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<u32>,
     pub running: bool,
@@ -482,6 +484,12 @@ pub struct ContainerState {
     pub oom_killed: bool,
     pub started_at: String,
     pub exit_code: Option<i64>,
+}
+
+impl ContainerState {
+    pub(crate) fn pulsar_node(&self) -> Option<PulsarNode> {
+        self.node.filter(|_| self.server == ServerKind::Pulsar).map(PulsarNode::numbered)
+    }
 }
 
 #[cfg(not(test))]

@@ -6,6 +6,7 @@
 
 pub mod admin;
 pub mod barrier;
+pub(crate) mod cluster;
 pub mod cut;
 pub(crate) mod downtime;
 #[cfg(test)]
@@ -122,6 +123,7 @@ impl FaultSpec {
             Self::Cut(spec) => spec,
             Self::Frame(spec) => spec,
             Self::Restart(spec) => spec,
+            Self::ClusterRestart(spec) => spec,
             Self::Skew(spec) => spec,
             Self::Swap(spec) => spec,
             Self::Terminate(spec) => spec,

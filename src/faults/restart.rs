@@ -5,11 +5,13 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 
 use super::Injector;
+use super::cluster::NodeLoss;
 use super::downtime::{self, Outage, READY_TIMEOUT};
 use super::injection::{Injection, POLL_INTERVAL, last_for};
 use super::target::Target;
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
+use crate::spec::restart::general::Restart;
 pub use crate::spec::restart::{RestartSpec, ShutdownMode};
 use crate::wait::{self, PollOutcome};
 
@@ -19,6 +21,26 @@ const LAST_REPLICA_FETCH: Duration = Duration::from_millis(750);
 
 #[async_trait]
 impl Injector for RestartSpec {
+    async fn before_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
+        Restart::from(self).before_phase(phase, unit).await
+    }
+
+    async fn during_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
+        Restart::from(self).during_phase(phase, unit).await
+    }
+
+    async fn on_frame_held(
+        &self,
+        process: &Process,
+        events: &[String],
+        unit: &dyn Target,
+    ) -> Result<(), EnvError> {
+        Restart::from(self).on_frame_held(process, events, unit).await
+    }
+}
+
+#[async_trait]
+impl Injector for Restart {
     async fn before_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
         if self.in_phase != phase || self.alone_for.is_none() {
             return Ok(());
@@ -38,11 +60,41 @@ impl Injector for RestartSpec {
         let downtime = injection.duration(self.down_for)?;
         injection.record_trigger(None);
         unit.record_sockets(&self.id);
-        let server = unit.container(self.target);
-        let outage = Outage::begin(injection, server, self.how).await?;
-        if self.at.is_some() {
-            unit.release_frame(&self.id);
-        }
+        let Some((cluster, role)) = unit.cluster().zip(self.target.node_role()) else {
+            return self.restart_server(injection, downtime).await;
+        };
+        let count = self.count.unwrap_or(1);
+        let loss = NodeLoss { injection, cluster, role, count, how: self.how };
+        let active = async {
+            self.release_frame(unit);
+            last_for(downtime).await;
+        };
+        loss.inject(active).await?;
+        injection.record_healing(cluster.await_recovery(&unit.names().source).await);
+        Ok(())
+    }
+
+    async fn on_frame_held(
+        &self,
+        _process: &Process,
+        _events: &[String],
+        unit: &dyn Target,
+    ) -> Result<(), EnvError> {
+        downtime::hold_frame(Injection::new(&self.id, unit)).await;
+        Ok(())
+    }
+}
+
+impl Restart {
+    async fn restart_server(
+        &self,
+        injection: Injection<'_>,
+        downtime: Duration,
+    ) -> Result<(), EnvError> {
+        let how = self.how.shutdown().ok_or_else(|| injection.error("this is not a cluster"))?;
+        let server = injection.unit.container(self.target.server());
+        let outage = Outage::begin(injection, server, how).await?;
+        self.release_frame(injection.unit);
         if self.alone_for.is_some() {
             resume_followers(injection).await?;
         }
@@ -58,18 +110,12 @@ impl Injector for RestartSpec {
         Ok(())
     }
 
-    async fn on_frame_held(
-        &self,
-        _process: &Process,
-        _events: &[String],
-        unit: &dyn Target,
-    ) -> Result<(), EnvError> {
-        downtime::hold_frame(Injection::new(&self.id, unit)).await;
-        Ok(())
+    fn release_frame(&self, unit: &dyn Target) {
+        if self.at.is_some() {
+            unit.release_frame(&self.id);
+        }
     }
-}
 
-impl RestartSpec {
     async fn reaches_trigger(&self, injection: Injection<'_>) -> Result<bool, EnvError> {
         if self.at.is_some() {
             return Ok(downtime::reaches_frame(injection).await);

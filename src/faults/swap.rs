@@ -8,6 +8,7 @@ use super::injection::Injection;
 use super::target::{ServerControl, Target};
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
+use crate::names::pulsar_node::PulsarNode;
 use crate::spec::cut::ServerRole;
 pub use crate::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeSide};
 use crate::wait;
@@ -24,12 +25,12 @@ impl Injector for SwapSpec {
         })?;
         injection.record_trigger(None);
         unit.record_sockets(&self.id);
-        let mut servers = vec![unit.container(self.target)];
-        if self.target == ServerRole::Broker {
-            servers.extend(unit.followers());
-        }
-        for server in servers {
+        for server in self.servers_in_order(unit) {
             self.change_version(injection, server, path).await?;
+        }
+        // The next read must not find the topic between two owners.
+        if let Some(cluster) = unit.cluster() {
+            cluster.await_recovery(&unit.names().source).await?;
         }
         Ok(())
     }
@@ -46,6 +47,25 @@ impl Injector for SwapSpec {
 }
 
 impl SwapSpec {
+    /// Pulsar's upgrade guide takes the bookies before the brokers, and leaves ZooKeeper as it is.
+    /// A rollback reverses that, so a broker is never newer than a bookie.
+    fn servers_in_order<'a>(&self, unit: &'a dyn Target) -> Vec<&'a dyn ServerControl> {
+        match (self.target, unit.cluster()) {
+            (ServerRole::Database, _) => vec![unit.container(self.target)],
+            (ServerRole::Broker, None) => {
+                [unit.container(self.target)].into_iter().chain(unit.followers()).collect()
+            }
+            (ServerRole::Broker, Some(cluster)) => {
+                let mut nodes = cluster.nodes();
+                nodes.remove(&PulsarNode::ZOOKEEPER);
+                match self.to {
+                    UpgradeSide::New => nodes.into_values().collect(),
+                    UpgradeSide::Old => nodes.into_values().rev().collect(),
+                }
+            }
+        }
+    }
+
     async fn reaches_trigger(&self, injection: Injection<'_>) -> bool {
         match self.at {
             Some(_) => downtime::reaches_frame(injection).await,
@@ -82,9 +102,7 @@ impl SwapSpec {
                     now: server.state().await?,
                     said: error.detail.clone(),
                 });
-                let previous =
-                    if self.to == UpgradeSide::New { UpgradeSide::Old } else { UpgradeSide::New };
-                outage.end_as(path.version(previous), Err(String::new())).await?;
+                outage.end_as(path.version(self.to.other()), Err(String::new())).await?;
                 ready = server.ready(READY_TIMEOUT).await;
                 if ready.is_ok() && dump.is_some() {
                     // The old files are intact, so workers only need to be let in again.

@@ -1,5 +1,6 @@
 //! The parts of a running unit that a fault can control or observe, as one small trait each.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -10,6 +11,7 @@ use crate::evidence::Recorder;
 use crate::evidence::event::{
     ContainerState, Exit, FailpointHit, FaultProbe, ProbeTiming, Process,
 };
+use crate::names::pulsar_node::{NodeRole, PulsarNode};
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::restart::ShutdownMode;
 use crate::spec::swap::ServerUpgradePath;
@@ -88,11 +90,34 @@ pub(crate) trait Servers: Send + Sync {
     /// The broker's names for the unit's topics and groups.
     fn names(&self) -> &UnitNames;
     fn topology(&self) -> &Topology;
-    /// A server's container. In a cluster, this is the broker that leads every topic.
+    /// A server's container. In a Kafka cluster, this is the broker that leads every topic.
     fn container(&self, server: ServerRole) -> &dyn ServerControl;
-    /// The other brokers of a cluster.
+    /// The other brokers of a Kafka cluster.
     fn followers(&self) -> Vec<&dyn ServerControl>;
     fn upgrade_path(&self) -> Option<&ServerUpgradePath>;
+    /// Set if the broker is a Pulsar cluster.
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        None
+    }
+}
+
+/// Controls the nodes of a Pulsar cluster, and reads what the cluster itself knows of them.
+#[async_trait]
+pub(crate) trait Cluster: Send + Sync {
+    fn nodes(&self) -> BTreeMap<PulsarNode, &dyn ServerControl>;
+    /// The nodes of a role, starting with those that serve the topic, and the evidence for that.
+    async fn rank(
+        &self,
+        role: NodeRole,
+        topic: &str,
+    ) -> Result<(Vec<PulsarNode>, String), EnvError>;
+    /// Cuts the nodes off from all others, and returns the proof.
+    async fn isolate(&self, nodes: &[PulsarNode]) -> Result<String, EnvError>;
+    async fn rejoin(&self, nodes: &[PulsarNode]) -> Result<(), EnvError>;
+    /// Waits until the rest of the cluster has noticed that the nodes are gone.
+    async fn await_loss(&self, nodes: &[PulsarNode], topic: &str) -> Outcome;
+    /// Waits until every node is ready and the topic is loaded, and returns the proof.
+    async fn await_recovery(&self, topic: &str) -> Result<String, EnvError>;
 }
 
 /// Reads the database, the broker and the kernel, independently of what workers report.

@@ -54,7 +54,7 @@ pub(super) fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan
     };
     let mut builder = PlanBuilder { plan, unit_ids: BTreeSet::new(), problems: Vec::new() };
     for candidate in selected {
-        builder.add_cell(candidate, request);
+        builder.add_cell(candidate, request, &images);
     }
     if !builder.problems.is_empty() {
         return Err(builder.problems);
@@ -70,14 +70,16 @@ struct PlanBuilder {
 }
 
 impl PlanBuilder {
-    fn add_cell(&mut self, mut candidate: Candidate<'_>, request: &Request) {
+    fn add_cell(&mut self, mut candidate: Candidate<'_>, request: &Request, images: &Images) {
         if candidate.cell.server_pin.is_empty() {
             return self.report(request::unpinned_broker(candidate.cell.broker));
         }
         if let Some(calls) = &candidate.scenario.spec.workload.script {
             script::describe_cell(&mut candidate.cell, calls);
         }
-        match self.unsupported_reason(&candidate, request) {
+        let topology = &candidate.scenario.spec.topology;
+        let missing_cluster = images.missing_cluster(&candidate.resolved.target, topology);
+        match self.unsupported_reason(&candidate, request).or(missing_cluster) {
             Some(reason) => candidate.cell.unsupported = Some(reason),
             None => self.add_units(&mut candidate),
         }

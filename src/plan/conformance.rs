@@ -87,6 +87,8 @@ impl ConformanceProfile {
             && tests_implementation
             && needs_only_basic_workers(spec)
             && !changes_environment(spec, self.broker)
+            // A server that conforms need not consist of Apache Pulsar's roles.
+            && !(self.broker == BrokerKind::Pulsar && spec.topology.nodes > 1)
     }
 }
 

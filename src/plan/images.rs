@@ -3,9 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use super::unit::UnitTarget;
 use super::{Plan, Request, ServerKey};
-use crate::names::ServerKind;
+use crate::names::{BrokerKind, ServerKind};
 use crate::suite::LoadedFiles;
+use crate::suite::manifest::MissingCapability;
+use crate::suite::model::Topology;
 use crate::suite::pins::ServerImage;
 use crate::suite::problem::{Problem, ProblemDetails};
 use crate::suite::rule::Rule;
@@ -128,6 +131,27 @@ impl Images {
             }
         }
         Ok((images, plain_request))
+    }
+
+    /// Each role of a Pulsar cluster has its own command and port, so an image that replaces those
+    /// can run only as a standalone server.
+    pub(super) fn missing_cluster(
+        &self,
+        target: &UnitTarget,
+        topology: &Topology,
+    ) -> Option<MissingCapability> {
+        if target.broker != BrokerKind::Pulsar || topology.nodes == 1 {
+            return None;
+        }
+        let pins = std::iter::once(&target.server_pin);
+        let pins = pins.chain(target.upgrade_version(ServerKind::Pulsar));
+        let mut images = pins.filter_map(|pin| self.0.get(&(ServerKind::Pulsar, pin.clone())));
+        let image = images.find(|image| image.command.is_some() || image.ports.is_some())?;
+        Some(MissingCapability {
+            capability: String::from("cluster"),
+            reason: format!("image {} has its own `command` or `ports`", image.image),
+            url: String::from("docs/running/images.md"),
+        })
     }
 
     pub(super) fn attach(&self, mut plan: Plan) -> Plan {

@@ -416,6 +416,10 @@ pub struct ServerKey {
 }
 
 impl ServerKey {
+    pub(crate) fn is_pulsar_cluster(&self) -> bool {
+        self.kind == ServerKind::Pulsar && self.nodes > 1
+    }
+
     /// One key for each version that the server will run. Each needs an image.
     pub fn versions(&self) -> impl Iterator<Item = Self> {
         let pins = std::iter::once(&self.pin).chain(&self.then);

@@ -7,9 +7,9 @@ use super::{ClientPin, LeaseKind, OtherClient, REDRIVER, ServerKey, Unit, UnitKi
 use crate::checks::{Pin, PinSubject, Scope};
 use crate::names::{BrokerKind, Role, ServerKind};
 use crate::spec::FaultSpec;
-use crate::spec::swap::ServerUpgradePath;
+use crate::spec::swap::{ServerUpgradePath, UpgradeOutcome};
 use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::model::{Limits, Phase, PhaseEndCondition, ResourcePresence, Workload};
+use crate::suite::model::{Limits, Phase, PhaseEndCondition, ResourcePresence, Topology, Workload};
 use crate::suite::waits;
 
 /// The parts of a scenario that no control changes.
@@ -183,9 +183,20 @@ fn check_scope(variant: &EffectiveScenario, fixed: &FixedParts, target: &UnitTar
         ),
         faults: variant.faults.clone(),
         pins: version_pins(variant, &fixed.workload, target),
-        path: target.upgrade_path.clone(),
+        path: target.upgrade_path.as_ref().map(|path| path_for(path, &variant.topology)),
         delivery_cap: fixed.limits.deliveries,
     }
+}
+
+/// A Pulsar path's refusals describe the default server, which keeps its metadata in RocksDB. For
+/// example, 4.2 cannot open the RocksDB files of 5.0, but can read its data in ZooKeeper.
+fn path_for(path: &ServerUpgradePath, topology: &Topology) -> ServerUpgradePath {
+    let mut path = path.clone();
+    if path.server == ServerKind::Pulsar && topology.has_zookeeper() {
+        path.forth = UpgradeOutcome::TakesOver;
+        path.back = UpgradeOutcome::TakesOver;
+    }
+    path
 }
 
 fn version_pins(variant: &EffectiveScenario, workload: &Workload, target: &UnitTarget) -> Vec<Pin> {

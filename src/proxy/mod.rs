@@ -23,7 +23,7 @@ pub(crate) mod transport;
 mod unit_connections;
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
@@ -68,7 +68,7 @@ pub struct TcpProxy {
 struct ProxyState {
     port: u16,
     server: ServerKind,
-    server_address: SocketAddr,
+    server_port: Arc<AtomicU16>,
     connection_count: AtomicU64,
     units: Mutex<Vec<Weak<UnitConnections>>>,
     /// Set if the server is a gateway.
@@ -94,10 +94,19 @@ impl ProxyListener {
 
     /// Starts forwarding connections to `server_port` on 127.0.0.1.
     pub fn start(self, server: ServerKind, server_port: u16) -> TcpProxy {
+        self.start_following(server, Arc::new(AtomicU16::new(server_port)))
+    }
+
+    /// Like [`Self::start`], and forwards each connection to the port that is set when it arrives.
+    pub(crate) fn start_following(
+        self,
+        server: ServerKind,
+        server_port: Arc<AtomicU16>,
+    ) -> TcpProxy {
         let shared = Arc::new(ProxyState {
             port: self.port,
             server,
-            server_address: SocketAddr::from((Ipv4Addr::LOCALHOST, server_port)),
+            server_port,
             connection_count: AtomicU64::new(0),
             units: Mutex::default(),
             client_tags: OnceLock::new(),
@@ -266,8 +275,9 @@ async fn serve_connection(
         control.refuse(worker);
         return;
     }
+    let server_address = (Ipv4Addr::LOCALHOST, shared.server_port.load(Ordering::Relaxed));
     // If the server is down, the worker must see a closed connection, as it would without a proxy.
-    let Ok(mut server) = TcpStream::connect(shared.server_address).await else { return };
+    let Ok(mut server) = TcpStream::connect(server_address).await else { return };
     if let Some(client_tags) = shared.client_tags.get() {
         client_tags.record(&server, || client.socket_owner(&worker)?.mark);
     }

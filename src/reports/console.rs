@@ -10,7 +10,7 @@ use super::service::sections::{Detail, UNLIMITED};
 use super::text::{self, escape_line, escape_short};
 use super::{
     HTML_FILE, JSON_FILE, JUNIT_FILE, RunDetails, SUMMARY_FILE, control_kinds, crash_map, notices,
-    wording,
+    upgrade_steps, wording,
 };
 use crate::names::Outcome;
 use crate::names::setting_names::SettingNames;
@@ -112,6 +112,11 @@ fn render_cells(
         lines.extend(known_deviations(&report.cells, style));
     }
     lines.extend(expectation_only_note(&report.cells));
+    for (cell_id, steps) in upgrade_steps::by_cell(notes) {
+        lines.push(String::new());
+        lines.push(format!("{} in {}", upgrade_steps::TITLE, escape_line(cell_id)));
+        lines.extend(steps.iter().map(|step| format!("  {}", escape_line(step))));
+    }
     if let Some(map) = &report.crash_map {
         lines.push(String::new());
         lines.extend(crash_point_table(map));

@@ -6,7 +6,7 @@ mod service;
 use std::collections::BTreeSet;
 
 use super::wording::{self, format_seconds};
-use super::{Diagnostics, control_kinds, crash_map, long_runs, notices, text};
+use super::{Diagnostics, control_kinds, crash_map, long_runs, notices, text, upgrade_steps};
 use crate::checks::format_count;
 use crate::names::Outcome;
 use crate::verdict::command::shell_line;
@@ -44,6 +44,7 @@ pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> Stri
         parts.extend(section("Metrics", metrics_table(report)));
     }
     parts.extend(section("Recovery after faults", recovery_times(diagnostics)));
+    parts.extend(section(upgrade_steps::TITLE, downtimes(diagnostics)));
     parts.extend(section("Errors in broker logs", broker_errors(diagnostics)));
     parts.extend(section("Versions", versions(report, diagnostics)));
     if diagnostics.service.is_none() {
@@ -247,6 +248,15 @@ fn recovery_times(diagnostics: &Diagnostics) -> Vec<String> {
     let mut lines = Vec::new();
     for (cell_id, series) in &diagnostics.series {
         lines.extend(long_runs::recovery_summary(series).map(|times| cell_item(cell_id, &times)));
+    }
+    lines
+}
+
+fn downtimes(diagnostics: &Diagnostics) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (cell_id, steps) in upgrade_steps::by_cell(&diagnostics.notes) {
+        lines.push(format!("- {}", code_span(cell_id)));
+        lines.extend(steps.iter().map(|step| format!("  - {}", escape(step))));
     }
     lines
 }

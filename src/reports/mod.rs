@@ -33,6 +33,7 @@ pub(crate) mod status;
 pub(crate) mod text;
 pub(crate) mod time_left;
 mod timeline;
+mod upgrade_steps;
 mod wording;
 
 pub(crate) use wording::early_end_reason;

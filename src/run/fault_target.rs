@@ -16,7 +16,7 @@ use crate::env::{EnvError, LockWait, TrafficCounters};
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, Exit, FailpointHit, FaultProbe, ProbeTiming, Process};
 use crate::faults::target::{
-    Outcome, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers, Target,
+    Cluster, Outcome, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers, Target,
 };
 use crate::names::{Position, Role, TopicRole};
 use crate::spec::cut::{NetworkFault, ServerRole};
@@ -315,6 +315,10 @@ impl Servers for UnitContext {
 
     fn upgrade_path(&self) -> Option<&ServerUpgradePath> {
         self.unit.scope.path.as_ref()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        self.server.cluster()
     }
 }
 

@@ -6,6 +6,7 @@
 mod activity;
 pub(crate) mod admission;
 mod capacity;
+mod cluster_control;
 mod conditions;
 pub mod context;
 mod event_trace;

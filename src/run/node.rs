@@ -10,27 +10,32 @@ use super::servers::custom_image::probe_version;
 use super::servers::{BootSetup, NO_ADDRESSES, broker_kind, interrupted, server_spec};
 use crate::brokers::external::ClusterSession;
 use crate::brokers::kafka::leadership::Leadership;
+use crate::brokers::pulsar::PulsarObserver;
+use crate::brokers::pulsar::cluster::{PulsarCluster, jar};
 use crate::brokers::{self, Attestation, Broker};
 use crate::containers::engine::{ContainerStartError, ServerContainer};
 use crate::containers::image::ResolvedImage;
-use crate::containers::spec::{ClusterMember, ServerAddresses};
+use crate::containers::spec::{ClusterMember, ServerAddresses, ServerSpec};
 use crate::effects::postgres::EffectsDatabase;
 use crate::env::EnvError;
 use crate::env::health::{cpu_count, load_1m};
 use crate::env::settings::DEFAULT_BOOT_DEADLINE;
+use crate::names::pulsar_node::{NodeRole, PulsarNode};
 use crate::names::{BrokerKind, EvidenceSource};
 use crate::plan::ServerKey;
 use crate::proxy::{ProxyListener, TcpProxy};
 use crate::wait::{self, Deadline, PollOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Each poll costs the engine CPU time, and a Pulsar cluster has seven nodes that need it.
+const CLUSTER_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Another process can take a port between its allocation and its use.
 const PORT_ATTEMPTS: u32 = 5;
 
 /// The image of each version that a server will run.
 pub type ImagesByPin = Arc<BTreeMap<String, ResolvedImage>>;
 
-/// A single server, or one broker of a cluster.
+/// A single server, or one node of a cluster.
 pub struct Node {
     /// One for each version that it has run, oldest first. Empty for an existing cluster.
     containers: Arc<Mutex<Vec<Arc<ServerContainer>>>>,
@@ -42,6 +47,8 @@ pub struct Node {
     pub port: ObserverClient,
     config: NodeConfig,
     session: Option<ClusterSession>,
+    /// Set for a node of a Pulsar cluster.
+    cluster: Option<Arc<PulsarCluster>>,
 }
 
 /// The settings that stay the same when another version replaces the container.
@@ -61,11 +68,18 @@ pub enum ObserverClient {
 }
 
 impl ObserverClient {
-    fn connect(key: &ServerKey, addresses: &ServerAddresses) -> Result<Self, EnvError> {
+    fn connect(
+        key: &ServerKey,
+        addresses: &ServerAddresses,
+        cluster: Option<&Arc<PulsarCluster>>,
+    ) -> Result<Self, EnvError> {
         let Some(kind) = broker_kind(key.kind) else {
             return Ok(Self::Ledger(EffectsDatabase::connect_lazy(addresses.behind_link)));
         };
-        let broker = brokers::connect(kind, addresses);
+        let broker = match cluster {
+            Some(cluster) => cluster.join(addresses),
+            None => brokers::connect(kind, addresses),
+        };
         broker.map(Self::Broker).map_err(|error| EnvError::new("observer", error))
     }
 
@@ -81,6 +95,18 @@ impl ObserverClient {
 impl Node {
     /// Starts the container and its proxy. `member` is `None` for a single server.
     pub async fn start(
+        key: &ServerKey,
+        name: &str,
+        member: Option<ClusterMember>,
+        images: &ImagesByPin,
+        setup: &BootSetup,
+    ) -> Result<Self, EnvError> {
+        Self::start_in(None, key, name, member, images, setup).await
+    }
+
+    /// Like [`Self::start`], and adds the node to a Pulsar cluster, whose client it then has.
+    pub(super) async fn start_in(
+        cluster: Option<&Arc<PulsarCluster>>,
         key: &ServerKey,
         name: &str,
         member: Option<ClusterMember>,
@@ -112,17 +138,18 @@ impl Node {
                 observer: observer_port,
                 seat: member.clone(),
             };
-            let client = ObserverClient::connect(key, &addresses)?;
+            let client = ObserverClient::connect(key, &addresses, cluster)?;
             let spec = server_spec(key, addresses.clone())?;
             let image = image_name(images, &key.pin)?;
             // An interrupt does not cancel this: without its handle, the container would leak.
             let BootSetup { labels, settings, keep, .. } = setup;
             match engine.start_server(&spec, image, &name, labels, settings, *keep).await {
                 Ok(container) => {
+                    let link = start_proxy(listener, &spec, upstream_port, cluster);
                     return Ok(Self {
                         containers: Arc::new(Mutex::new(vec![Arc::new(container)])),
                         replacing: Arc::default(),
-                        link: listener.start(key.kind, upstream_port),
+                        link,
                         port: client,
                         config: NodeConfig {
                             key: key.clone(),
@@ -132,6 +159,7 @@ impl Node {
                             setup: setup.clone(),
                         },
                         session: None,
+                        cluster: cluster.cloned(),
                     });
                 }
                 Err(ContainerStartError::PortTaken(reason)) => last_error = reason,
@@ -167,6 +195,7 @@ impl Node {
             port,
             config,
             session: Some(session),
+            cluster: None,
         })
     }
 
@@ -188,8 +217,21 @@ impl Node {
         self.config.setup.settings.boot_deadline
     }
 
-    pub(super) fn observer_port(&self) -> u16 {
-        self.config.addresses.observer
+    /// The Pulsar cluster that the node is a part of, and its place there.
+    pub(super) fn pulsar_cluster(&self) -> Option<(&PulsarCluster, PulsarNode)> {
+        let member = self.config.addresses.seat.as_ref()?;
+        Some((self.cluster.as_deref()?, PulsarNode::numbered(member.number)))
+    }
+
+    /// A client of the Pulsar server or cluster, for the requests that [`Broker`] lacks.
+    pub(super) fn pulsar_admin(&self) -> Result<PulsarObserver, EnvError> {
+        let observer = match &self.cluster {
+            Some(cluster) => cluster.new_observer(),
+            None => {
+                PulsarObserver::new(&format!("http://127.0.0.1:{}", self.config.addresses.observer))
+            }
+        };
+        observer.map_err(|error| EnvError::new("observer", error))
     }
 
     pub(super) fn proxy_ports(&self) -> Vec<u16> {
@@ -258,10 +300,15 @@ impl Node {
     /// error includes the end of its log.
     pub async fn wait_until_ready(&self, timeout: Duration) -> Result<(), EnvError> {
         let container = self.container();
-        let name = format!("{} {}", container.spec().kind, container.spec().pin);
+        let mut name = format!("{} {}", container.spec().kind, container.spec().pin);
+        let mut interval = POLL_INTERVAL;
+        if let Some((_, node)) = self.pulsar_cluster() {
+            name = format!("{node} of {name}");
+            interval = CLUSTER_POLL_INTERVAL;
+        }
         let condition = format!("{name} to be ready");
         let deadline = Deadline::within(timeout);
-        let outcome = wait::until(&condition, deadline.clone(), POLL_INTERVAL, || async {
+        let outcome = wait::until(&condition, deadline.clone(), interval, || async {
             // A server that waits for a CPU is slow, not stuck. Another limit is the user's choice.
             if timeout == DEFAULT_BOOT_DEADLINE && load_1m() > cpu_count() as f64 {
                 deadline.note_progress();
@@ -269,7 +316,7 @@ impl Node {
             if let Some(exit) = describe_exit(&container).await {
                 return PollOutcome::Done(Err(exit));
             }
-            match self.port.probe_ready().await {
+            match self.probe_ready().await {
                 Ok(()) => PollOutcome::Done(Ok(())),
                 Err(reason) => PollOutcome::NotYet(reason),
             }
@@ -289,8 +336,22 @@ impl Node {
         Err(EnvError::new(context, format!("{reason}; last log lines: {tail}")))
     }
 
+    async fn probe_ready(&self) -> Result<(), String> {
+        match self.pulsar_cluster() {
+            Some((cluster, node)) => cluster.probe_ready(node).await.map_err(|e| e.to_string()),
+            None => self.port.probe_ready().await,
+        }
+    }
+
     /// Reads the version of the running server.
     pub async fn attest(&self) -> Result<Attestation, EnvError> {
+        if let Some((cluster, node)) = self.pulsar_cluster() {
+            let attested = match node.role {
+                NodeRole::Broker => cluster.attest_broker(node).await,
+                _ => jar::attest(&self.container().exec(&jar::listing_command()).await?),
+            };
+            return attested.map_err(|error| EnvError::new("version check", error));
+        }
         match &self.port {
             ObserverClient::Broker(broker) => {
                 let container = self.container();
@@ -330,6 +391,19 @@ async fn describe_exit(container: &ServerContainer) -> Option<String> {
     let oom = if state.oom_killed { ", out of memory (OOM)" } else { "" };
     let code = state.exit_code.map_or_else(|| String::from("unknown"), |code| code.to_string());
     Some(format!("the container exited with code {code}{oom}"))
+}
+
+/// Clients never call ZooKeeper, so its proxy serves as the cluster's load balancer.
+fn start_proxy(
+    listener: ProxyListener,
+    spec: &ServerSpec,
+    server_port: u16,
+    cluster: Option<&Arc<PulsarCluster>>,
+) -> TcpProxy {
+    match cluster.filter(|_| spec.pulsar_node() == Some(PulsarNode::ZOOKEEPER)) {
+        Some(cluster) => listener.start_following(spec.kind, cluster.balanced_port()),
+        None => listener.start(spec.kind, server_port),
+    }
 }
 
 #[cfg(not(test))]

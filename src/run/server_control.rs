@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 
+use super::cluster_control::await_session_end;
 use super::node::{Node, ObserverClient};
 use crate::brokers::Attestation;
 use crate::effects::postgres::dump;
@@ -21,6 +22,9 @@ impl ServerControl for Node {
     }
 
     async fn take_down(&self, mode: ShutdownMode) -> Result<ContainerState, EnvError> {
+        if let Some((cluster, node)) = self.pulsar_cluster() {
+            cluster.avoid(node);
+        }
         match mode {
             ShutdownMode::Stopped => self.container().stop().await,
             ShutdownMode::Killed => self.container().kill().await,
@@ -30,12 +34,16 @@ impl ServerControl for Node {
 
     async fn bring_back(&self, mode: ShutdownMode) -> Result<ContainerState, EnvError> {
         match mode {
-            ShutdownMode::Stopped | ShutdownMode::Killed => self.container().start().await,
+            ShutdownMode::Stopped | ShutdownMode::Killed => {
+                await_session_end(self).await?;
+                self.container().start().await
+            }
             ShutdownMode::Paused => self.container().unpause().await,
         }
     }
 
     async fn come_back_as(&self, pin: &str) -> Result<ContainerState, EnvError> {
+        await_session_end(self).await?;
         self.replace_with_version(pin).await?;
         self.container().state().await
     }
@@ -59,6 +67,9 @@ impl ServerControl for Node {
     }
 
     async fn ask(&self) -> Result<String, String> {
+        if let Some((cluster, node)) = self.pulsar_cluster() {
+            return cluster.ask(node).await.map_err(|e| e.to_string());
+        }
         match &self.port {
             ObserverClient::Broker(broker) => broker.ask().await.map_err(|e| e.to_string()),
             ObserverClient::Ledger(database) => database.version().await.map_err(|e| e.to_string()),

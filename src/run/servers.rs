@@ -7,6 +7,7 @@ mod changes;
 pub(super) mod custom_image;
 mod description;
 pub(crate) mod kept;
+mod nodes;
 pub(super) mod private_copies;
 pub(super) mod seeds;
 
@@ -15,7 +16,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::try_join_all;
 use tokio::sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore, watch};
 
 use super::ProgressSender;
@@ -65,7 +66,7 @@ impl BootSetup {
 /// A broker, cluster or database that is ready for use.
 pub struct Server {
     pub key: ServerKey,
-    /// The single node, or the brokers of a cluster. Never empty.
+    /// The single node, or the nodes of a cluster, starting with its brokers. Never empty.
     pub nodes: Vec<Node>,
     pub image: ResolvedImage,
     /// The version that it reported.
@@ -238,7 +239,7 @@ impl Server {
         display_name(&self.key)
     }
 
-    /// In a cluster, this node leads every partition, unless it has been down or runs scripts.
+    /// In a Kafka cluster, it leads every partition, unless it has been down or runs scripts.
     pub fn first_node(&self) -> &Node {
         &self.nodes[0]
     }
@@ -359,24 +360,13 @@ impl Launcher {
         let name = format!("ackproof-{}-{}-{suffix}", setup.run, key.kind);
         let _slots = self.unless_cancelled(async { Ok(self.slots.reserve(&key).await) }).await?;
         let started = Instant::now();
-        let mut members = vec![None];
         if key.nodes > 1 {
             engine.create_network(&name, &setup.labels).await?;
-            members = ClusterMember::all(&name, key.nodes).map(Some).collect();
         }
-        let starts =
-            members.into_iter().map(|member| Node::start(&key, &name, member, &images, setup));
         let mut nodes = Vec::new();
-        let mut start_error = None;
-        for result in join_all(starts).await {
-            match result {
-                Ok(node) => nodes.push(node),
-                Err(error) => start_error = Some(error),
-            }
-        }
-        let outcome = match start_error {
-            Some(error) => Err(error),
-            None => {
+        let outcome = match self.start_nodes(&key, &name, &images, &mut nodes).await {
+            Err(error) => Err(error),
+            Ok(()) => {
                 let timeout = setup.settings.boot_deadline;
                 self.unless_cancelled(finish_boot(&nodes, started, timeout)).await
             }
@@ -443,7 +433,9 @@ async fn resolve_images(
     let mut images = BTreeMap::new();
     for version in key.versions() {
         // Ports are chosen later, because another process could take them during a long pull.
-        let spec = server_spec(&version, NO_ADDRESSES)?;
+        let member = ClusterMember::of_pulsar("", key.nodes).last();
+        let seat = member.filter(|_| key.is_pulsar_cluster());
+        let spec = server_spec(&version, ServerAddresses { seat, ..NO_ADDRESSES })?;
         let image = image::resolve(engine, &spec, setup.images, setup.recipes.as_deref()).await?;
         images.insert(version.pin, image);
     }

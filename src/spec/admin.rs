@@ -54,4 +54,8 @@ pub enum AdminAction {
     /// Reset every consumer group or subscription to the start of the topic, to replay it.
     /// Stop the consumers first.
     Rewind,
+    /// Pulsar clusters only: give the topic, with the others of its bundle, to the next broker.
+    MoveTopic,
+    /// Pulsar clusters only: give the topic to the previous broker, which undoes `move_topic`.
+    MoveTopicBack,
 }

@@ -15,7 +15,8 @@ use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::frame::FrameAction;
 use super::http::HttpAction;
-use super::restart::ShutdownMode;
+use super::restart::general::Takedown;
+use crate::names::pulsar_node::NodeRole;
 use crate::names::{BrokerKind, ID_PATTERN, ServerKind, serialized_name};
 use crate::wire::{BrokerError, SqlError};
 
@@ -37,6 +38,8 @@ const GENERATED_CUTS: [NetworkFault; 5] = [
     NetworkFault::SilentToWorker,
     NetworkFault::HalfOpen,
 ];
+const TAKEDOWNS: [Takedown; 4] =
+    [Takedown::Killed, Takedown::Stopped, Takedown::Paused, Takedown::Isolated];
 const GENERATED_SQL_ERRORS: [SqlError; 4] = [
     SqlError::SerializationFailure,
     SqlError::Deadlock,
@@ -65,7 +68,8 @@ pub struct ChaosSpec {
     #[schemars(range(min = 1, max = MAX_STEPS))]
     pub(crate) count: Option<u32>,
     /// The kinds of fault to generate. Default: all that the broker and the topology support,
-    /// except `sql_error`, `outage`, `refuse`, `duplicate` and `http`.
+    /// except `sql_error`, `outage`, `refuse`, `duplicate`, `http`, `bookie_loss`,
+    /// `zookeeper_loss` and `move_topic`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) faults: Vec<StepKind>,
     /// Spreads the publishes over this time. Default: as fast as they are consumed.
@@ -110,9 +114,9 @@ pub(crate) struct Step {
     /// For `cut`: the type of network fault. Default: `refused`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) cut: Option<NetworkFault>,
-    /// For restarts and `leader_loss`: how the server goes down. Default: `killed`.
+    /// For restarts and the loss of a node: how the server goes down. Default: `killed`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) down: Option<ShutdownMode>,
+    pub(crate) down: Option<Takedown>,
     /// For `error_response`: the error to return.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<BrokerError>,
@@ -171,9 +175,9 @@ pub(crate) enum StepKind {
     DatabaseRestart,
     /// Pulsar: unload the source topic.
     Unload,
-    /// Kafka cluster: take a partition leader down until another broker leads.
+    /// Cluster: take a partition's leader or the topic's owner down until another broker has it.
     LeaderLoss,
-    /// Kafka cluster: disconnect a partition leader from the other brokers.
+    /// Cluster: disconnect a partition's leader or the topic's owner from the other nodes.
     Partition,
     /// Make the consumer's next statement or commit fail, or all of them for `lasts`.
     SqlError,
@@ -185,6 +189,12 @@ pub(crate) enum StepKind {
     Duplicate,
     /// Disrupt the consumer's next request to an HTTP endpoint.
     Http,
+    /// Pulsar cluster: take a bookie of the topic's current ledger down until the cluster drops it.
+    BookieLoss,
+    /// Pulsar cluster: take ZooKeeper down, then bring it back.
+    ZookeeperLoss,
+    /// Pulsar cluster: move the topic to another broker, then move it back.
+    MoveTopic,
 }
 
 /// The frame at which a step is injected.
@@ -213,6 +223,12 @@ pub(crate) struct Environment {
     pub(crate) has_outputs: bool,
     /// Whether it is a service with HTTP endpoints.
     pub(crate) has_endpoints: bool,
+}
+
+impl Environment {
+    pub(crate) fn is_pulsar_cluster(self) -> bool {
+        self.broker == BrokerKind::Pulsar && self.nodes > 1
+    }
 }
 
 impl ChaosSpec {
@@ -288,8 +304,11 @@ impl Step {
         }
     }
 
-    pub(crate) fn down(&self) -> ShutdownMode {
-        self.down.unwrap_or(ShutdownMode::Killed)
+    pub(crate) fn down(&self) -> Takedown {
+        match self.fault {
+            StepKind::Partition => Takedown::Isolated,
+            _ => self.down.unwrap_or(Takedown::Killed),
+        }
     }
 
     /// Draws the trigger, the duration and the parameters of a generated step. Adding, removing or
@@ -322,25 +341,30 @@ impl Step {
                 self.error = random.pick(&errors);
                 self.lasts = None;
             }
+            StepKind::BookieLoss | StepKind::ZookeeperLoss => self.down = random.pick(&TAKEDOWNS),
+            // `partition` isolates the owner.
+            StepKind::LeaderLoss if environment.is_pulsar_cluster() => {
+                self.down = random.pick(&[Takedown::Killed, Takedown::Stopped, Takedown::Paused]);
+            }
             StepKind::BrokerRestart | StepKind::DatabaseRestart | StepKind::LeaderLoss => {
                 // A lone Kafka broker that shuts down reports an empty cluster, after which
                 // librdkafka may never reconnect (docs/findings.md).
                 let must_kill = self.fault == StepKind::BrokerRestart
                     && environment.broker == BrokerKind::Kafka
                     && environment.nodes == 1;
-                let gentlest = if must_kill { ShutdownMode::Killed } else { ShutdownMode::Stopped };
-                self.down = random.pick(&[ShutdownMode::Killed, gentlest]);
+                let gentlest = if must_kill { Takedown::Killed } else { Takedown::Stopped };
+                self.down = random.pick(&[Takedown::Killed, gentlest]);
             }
             // Long enough for an election.
             StepKind::Partition => self.lasts = Some(random.duration(6000, 9000)),
-            StepKind::ScaleUp | StepKind::ScaleDown => {}
+            StepKind::ScaleUp | StepKind::ScaleDown | StepKind::MoveTopic => {}
             StepKind::DropFrame | StepKind::DelayFrame | StepKind::Http => {}
         }
     }
 }
 
 impl StepKind {
-    pub(crate) const ALL: [Self; 20] = [
+    pub(crate) const ALL: [Self; 23] = [
         Self::Kill,
         Self::Terminate,
         Self::Freeze,
@@ -361,20 +385,38 @@ impl StepKind {
         Self::Refuse,
         Self::Duplicate,
         Self::Http,
+        Self::BookieLoss,
+        Self::ZookeeperLoss,
+        Self::MoveTopic,
     ];
 
     /// Whether a seed draws this kind only if `faults` lists it. Every new kind must be opt-in,
     /// because a new default kind would change the schedule of every seed.
     fn is_opt_in(self) -> bool {
         matches!(self, Self::SqlError | Self::Outage | Self::Refuse | Self::Duplicate | Self::Http)
+            || self.needs_pulsar_cluster()
+    }
+
+    pub(crate) fn needs_pulsar_cluster(self) -> bool {
+        matches!(self, Self::BookieLoss | Self::ZookeeperLoss | Self::MoveTopic)
+    }
+
+    /// In a Pulsar cluster, the role of the topic's node that the fault takes down.
+    pub(crate) fn lost_role(self) -> Option<NodeRole> {
+        match self {
+            Self::LeaderLoss | Self::Partition => Some(NodeRole::Broker),
+            Self::BookieLoss => Some(NodeRole::Bookie),
+            Self::ZookeeperLoss => Some(NodeRole::ZooKeeper),
+            _ => None,
+        }
     }
 
     /// The server that the fault makes unavailable to every unit.
     pub(crate) fn unavailable_server(self) -> Option<ServerRole> {
         match self {
-            Self::BrokerRestart | Self::LeaderLoss | Self::Partition => Some(ServerRole::Broker),
+            Self::BrokerRestart => Some(ServerRole::Broker),
             Self::DatabaseRestart => Some(ServerRole::Database),
-            _ => None,
+            _ => self.lost_role().map(|_| ServerRole::Broker),
         }
     }
 
@@ -403,8 +445,14 @@ impl StepKind {
                 Some("Kafka, or a service with output topics")
             }
             Self::Http if !environment.has_endpoints => Some("a service with `http` endpoints"),
-            Self::LeaderLoss | Self::Partition if environment.nodes < 3 => {
-                Some("Kafka with 3 or more `nodes`")
+            // Kafka needs a quorum without the node.
+            Self::LeaderLoss | Self::Partition
+                if environment.nodes < 3 && !environment.is_pulsar_cluster() =>
+            {
+                Some("3 or more `nodes`, or 2 on Pulsar")
+            }
+            _ if self.needs_pulsar_cluster() && !environment.is_pulsar_cluster() => {
+                Some("Pulsar with 2 or more `nodes`")
             }
             _ => None,
         }

@@ -25,12 +25,14 @@ pub mod swap;
 pub(crate) mod terminate;
 pub(crate) mod version;
 pub mod withhold;
+mod written;
 
 use std::collections::BTreeMap;
 
 use admin::AdminAction;
 use descriptor::{Descriptor, Trigger};
 use frame::FrameTrigger;
+use restart::general::Restart;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -38,7 +40,8 @@ use crate::names::{Failpoint, ID_PATTERN, ServerKind};
 
 /// A fault to inject.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
+#[serde(rename_all = "snake_case", from = "written::WrittenFault")]
+#[schemars(!from)]
 pub enum FaultSpec {
     /// Kill a worker (SIGKILL) at a failpoint.
     Kill(kill::KillSpec),
@@ -58,7 +61,7 @@ pub enum FaultSpec {
     /// Drop, delay, duplicate or otherwise disrupt a protocol frame between a worker and a server.
     Frame(frame::FrameSpec),
     /// Restart a server midway through a phase, with its data intact.
-    Restart(restart::RestartSpec),
+    Restart(#[schemars(with = "Restart")] restart::RestartSpec),
     /// Not implemented: a cell that uses `skew` is reported as unsupported.
     Skew(skew::SkewSpec),
     /// Upgrade or roll back a server midway through a phase, on the same data.
@@ -79,6 +82,10 @@ pub enum FaultSpec {
     Republish(republish::RepublishSpec),
     /// Restart the instances of an unmodified consumer one after another, while events arrive.
     RollingRestart(rolling_restart::RollingRestartSpec),
+    /// A `restart` with a value that only a Pulsar cluster takes, such as `target: bookie`.
+    #[serde(rename = "restart")]
+    #[schemars(skip)]
+    ClusterRestart(Restart),
 }
 
 impl FaultSpec {
@@ -103,6 +110,7 @@ impl FaultSpec {
             Self::Interaction(spec) => spec.describe(),
             Self::Republish(spec) => spec.describe(),
             Self::RollingRestart(spec) => spec.describe(),
+            Self::ClusterRestart(spec) => spec.describe(),
         }
     }
 

@@ -1,5 +1,7 @@
 //! The `restart` fault: a server outage.
 
+pub(crate) mod general;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -39,13 +41,21 @@ pub struct RestartSpec {
 
 impl RestartSpec {
     pub(super) fn describe(&self) -> Descriptor<'_> {
-        let trigger = Trigger::InPhase { phase: &self.in_phase, frame: self.at.as_ref() };
-        Descriptor {
-            stops_server: Some(self.target),
-            affects_any_event: true,
-            receipt_needs_all_events: true,
-            ..Descriptor::new("restart", &self.id, trigger, "ACK-1")
-        }
+        describe(&self.id, self.target, &self.in_phase, self.at.as_ref())
+    }
+}
+
+fn describe<'a>(
+    id: &'a str,
+    server: ServerRole,
+    phase: &'a str,
+    frame: Option<&'a FrameTrigger>,
+) -> Descriptor<'a> {
+    Descriptor {
+        stops_server: Some(server),
+        affects_any_event: true,
+        receipt_needs_all_events: true,
+        ..Descriptor::new("restart", id, Trigger::InPhase { phase, frame }, "ACK-1")
     }
 }
 

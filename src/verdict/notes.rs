@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) use super::chaos::NearestFault;
 use super::grounds::LocatedGround;
 use super::pass_rate::Repetitions;
+pub(crate) use super::receipts::swap::UpgradeStep;
 use super::unit::JudgedUnits;
 use super::{CellReport, FaultReport, RunReport};
 use crate::checks::caveat::CLAUSE_START;
@@ -27,6 +28,7 @@ pub(crate) struct CellNotes {
     pub(crate) ground: Option<LocatedGround>,
     /// Under `try --against`, how the old version fared in a scenario that did not pass.
     pub(crate) old_version: Option<&'static str>,
+    pub(crate) upgrade_steps: Vec<UpgradeStep>,
 }
 
 impl CellNotes {
@@ -41,6 +43,9 @@ impl CellNotes {
             nearest_fault: failed_subject.and_then(|unit| unit.details.nearest_fault.clone()),
             caveats: caveats.cloned().collect(),
             questions: super::questions::of_cell(cell, units),
+            upgrade_steps: subject
+                .map(|unit| unit.details.upgrade_steps.clone())
+                .unwrap_or_default(),
             ..Self::default()
         }
     }

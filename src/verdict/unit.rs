@@ -9,6 +9,7 @@ use super::liveness::{UnfinishedWork, WorkState};
 use super::metrics::{self, EventCounters};
 use super::notices::UnitNotice;
 use super::races::{self, Pending};
+use super::receipts::swap::{UpgradeStep, upgrade_steps};
 use super::run_report::RunEvidence;
 use super::timeline::{Timeline, build_timeline};
 use super::unfired::UnfiredFault;
@@ -79,6 +80,7 @@ pub(super) struct UnitDetails {
     pub is_redelivered: bool,
     /// The risks and warnings of a service.
     pub notices: Vec<UnitNotice>,
+    pub upgrade_steps: Vec<UpgradeStep>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -181,6 +183,7 @@ impl<'a> JudgedUnit<'a> {
             unpublished,
             is_redelivered: facts.is_redelivered,
             notices: super::notices::of_unit(unit, history, source, &judged.faults),
+            upgrade_steps: upgrade_steps(history, &unit.scope),
         };
         super::fault_free::note_serial_defect(&mut judged, history);
         Ok(judged)

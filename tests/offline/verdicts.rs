@@ -11,6 +11,7 @@ mod metrics;
 mod pass_rate;
 mod receipts;
 mod receipts_barrier;
+mod receipts_cluster;
 mod receipts_cut;
 mod receipts_frame;
 mod receipts_kill;

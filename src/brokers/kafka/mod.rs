@@ -435,6 +435,9 @@ impl Broker for KafkaObserver {
             AdminAction::AddPartition => self.add_partition(names.topic(topic)).await,
             AdminAction::DeleteRecords => self.delete_records(names.topic(topic)).await,
             AdminAction::TerminateTopic => Err(broker_error("terminate a topic", "not supported")),
+            AdminAction::MoveTopic | AdminAction::MoveTopicBack => {
+                Err(broker_error("move a topic", "not supported"))
+            }
             AdminAction::Rewind => self.rewind(names, topic).await,
             AdminAction::Compact => self.wait_for_compaction(names, topic).await,
         }

@@ -2,12 +2,14 @@
 //! messages; callers use those only to create a unit's subscriptions.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use reqwest::{Client, Method, Response, StatusCode, Url, redirect};
 use serde::de::DeserializeOwned;
 use tokio::sync::Mutex;
 
+use super::cluster::directory::Directory;
 use super::external::ExternalCluster;
 use super::message_cache::MessageCache;
 use super::{POLL_INTERVAL, SETTLE_TIMEOUT};
@@ -21,6 +23,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a topic may have no owning broker. Meanwhile the server may redirect (307) to itself.
 const OWNER_TIMEOUT: Duration = Duration::from_secs(8);
+const ADMIN_API: &str = "/admin/v2";
 const MAX_SUMMARY_CHARS: usize = 200;
 
 /// A client of `http://host:port/admin/v2`.
@@ -29,6 +32,8 @@ pub(super) struct AdminClient {
     http: Client,
     /// Set for an existing cluster.
     pub(super) external_cluster: Option<ExternalCluster>,
+    /// Set for a cluster that the runner has started.
+    pub(super) directory: Option<Arc<Directory>>,
     /// The host port of a standalone broker's binary protocol.
     pub(super) service_port: Option<u16>,
     /// The topics that existed without partitions when they were last read.
@@ -83,8 +88,7 @@ impl AdminClient {
     /// `base` is `http://127.0.0.1:PORT`, without a path.
     pub fn new(base: &str) -> Result<Self, BrokerError> {
         let operation = "create an admin client";
-        let mut url = Url::parse(base).map_err(|error| broker_error(operation, &error))?;
-        url.set_path("/admin/v2");
+        let url = Url::parse(base).map_err(|error| broker_error(operation, &error))?;
         if url.cannot_be_a_base() {
             let detail = format!("invalid base URL {base}: expected http://HOST:PORT");
             return Err(broker_error(operation, &detail));
@@ -107,6 +111,7 @@ impl AdminClient {
             base: url,
             http,
             external_cluster: None,
+            directory: None,
             service_port: None,
             unpartitioned_topics: Mutex::default(),
             messages: MessageCache::default(),
@@ -114,8 +119,9 @@ impl AdminClient {
     }
 
     /// Each segment is escaped, so that no name can reach another path.
-    fn url(&self, path: &[&str], query: &[(&str, &str)]) -> Url {
+    fn url(&self, api: &str, path: &[&str], query: &[(&str, &str)]) -> Url {
         let mut url = self.base.clone();
+        url.set_path(api);
         if let Ok(mut segments) = url.path_segments_mut() {
             segments.extend(path);
         }
@@ -125,7 +131,7 @@ impl AdminClient {
         url
     }
 
-    /// Sends a request, and repeats it while a standalone broker responds with a redirect.
+    /// Sends a request, and repeats it while no available broker owns its topic.
     pub async fn send(
         &self,
         method: Method,
@@ -133,8 +139,20 @@ impl AdminClient {
         query: &[(&str, &str)],
         body: Option<&str>,
     ) -> Result<Response, BrokerError> {
+        self.send_below(ADMIN_API, method, path, query, body).await
+    }
+
+    /// Like [`Self::send`], for the API at another path.
+    pub async fn send_below(
+        &self,
+        api: &str,
+        method: Method,
+        path: &[&str],
+        query: &[(&str, &str)],
+        body: Option<&str>,
+    ) -> Result<Response, BrokerError> {
         let operation = format!("{method} {}", path.join("/"));
-        let url = self.url(path, query);
+        let url = self.url(api, path, query);
         let condition = format!("an owning broker for {operation}");
         wait::until(&condition, Instant::now() + OWNER_TIMEOUT, POLL_INTERVAL, || async {
             let mut request = self.http.request(method.clone(), url.clone());
@@ -144,6 +162,12 @@ impl AdminClient {
             if let Some(cluster) = &self.external_cluster {
                 let result = cluster.send(request).await;
                 return PollOutcome::Done(result.map_err(|error| broker_error(&operation, &error)));
+            }
+            if let Some(directory) = &self.directory {
+                return match directory.send(request).await {
+                    Err(error) if error.is_transient() => PollOutcome::NotYet(error.to_string()),
+                    result => PollOutcome::Done(result.map_err(|e| broker_error(&operation, &e))),
+                };
             }
             match request.send().await {
                 Ok(response) if response.status() == StatusCode::TEMPORARY_REDIRECT => {
@@ -249,7 +273,8 @@ mod tests {
     #[test]
     fn path_segments_and_queries_are_escaped() {
         let admin = AdminClient::new("http://127.0.0.1:1").unwrap();
-        let url = admin.url(&["persistent", "a/../b", "c?d#e", "ü %"], &[("x", "1&y=2")]);
+        let url =
+            admin.url(ADMIN_API, &["persistent", "a/../b", "c?d#e", "ü %"], &[("x", "1&y=2")]);
         assert_eq!(
             url.as_str(),
             "http://127.0.0.1:1/admin/v2/persistent/a%2F..%2Fb/c%3Fd%23e/%C3%BC%20%25?x=1%26y%3D2"

@@ -1,26 +1,25 @@
-//! Describes the container of a standalone Pulsar: its image, ports, data volume and environment.
-//! The same description serves the local and the upstream image.
+//! Describes a Pulsar container: its image, ports, data volume and environment. The same
+//! description serves the local and the upstream image. `cluster::roles` adds what a node needs.
 
 use std::collections::BTreeMap;
 
+use super::cluster::roles;
 use crate::brokers::InvalidSetting;
 use crate::containers::spec::{ServerAddresses, ServerSpec};
 use crate::names::ServerKind;
 use crate::suite::model::enables_transaction_coordinator;
+use crate::suite::vocabulary::STANDALONE_ZOOKEEPER;
 
 /// The container's port for the binary protocol, which workers reach through the proxy.
 const SERVICE_PORT: u16 = 6650;
 /// The container's port for the admin REST API.
-const ADMIN_PORT: u16 = 8080;
+pub(super) const ADMIN_PORT: u16 = 8080;
 
 /// Log text that indicates a full disk. The bookie stops writing before the system reports an
 /// error. Its warning about an almost full disk is similar, and must not match.
 const FULL_DISK: &[&str] = &["No space left on device", "is out-of-space"];
 
-/// Applies the environment to the configuration, which is idempotent, so a restart works. Then it
-/// starts the server without the functions worker and stream storage.
-const START_SCRIPT: &str = "bin/apply-config-from-env.py conf/standalone.conf \
-                            && exec bin/pulsar standalone -nfw -nss";
+pub(super) const BROKER_MEMORY: &str = "-Xmx192m -XX:MaxDirectMemorySize=128m";
 
 /// Scenarios cannot set these, because the runner's addresses and clean-up rely on them.
 const RESERVED: [&str; 6] = [
@@ -35,11 +34,8 @@ const RESERVED: [&str; 6] = [
 ];
 
 /// A fast start, small resource use and short timers. A scenario's settings override these.
-const DEFAULTS: [(&str, &str); 13] = [
-    ("systemTopicEnabled", "false"),
-    ("topicLevelPoliciesEnabled", "false"),
+const DEFAULTS: [(&str, &str); 10] = [
     ("webSocketServiceEnabled", "false"),
-    ("loadBalancerEnabled", "false"),
     ("numIOThreads", "2"),
     ("numHttpServerThreads", "8"),
     ("managedLedgerCacheSizeMB", "8"),
@@ -54,23 +50,62 @@ const DEFAULTS: [(&str, &str); 13] = [
     ("brokerDeleteInactiveTopicsEnabled", "false"),
 ];
 
-/// Describes the container of a standalone Pulsar.
+/// A standalone server starts faster without these.
+const STANDALONE_DEFAULTS: [(&str, &str); 3] = [
+    ("systemTopicEnabled", "false"),
+    ("topicLevelPoliciesEnabled", "false"),
+    ("loadBalancerEnabled", "false"),
+];
+
+/// The keys and values of a configuration file.
+pub(super) type Config = BTreeMap<String, String>;
+
+/// The parts of a container that depend on the server's role.
+pub(super) struct Process {
+    /// The arguments of `bin/pulsar`.
+    pub(super) arguments: &'static str,
+    /// Its file in `conf`.
+    pub(super) config_file: &'static str,
+    pub(super) config: Config,
+    /// Further variables, such as the size of the heap.
+    pub(super) variables: Vec<(&'static str, &'static str)>,
+    /// (host port, container port)
+    pub(super) ports: Vec<(u16, u16)>,
+}
+
+/// Describes the container of a standalone Pulsar, or of the cluster's node in `addresses`.
 ///
-/// `settings` are keys of `standalone.conf`, for example `subscriptionExpirationTimeMinutes`.
+/// `settings` are keys of `standalone.conf`, for example `subscriptionExpirationTimeMinutes`. As
+/// there, both the brokers and the bookies of a cluster get them.
 pub fn server_spec(
     pin: &str,
     settings: &BTreeMap<String, String>,
     addresses: ServerAddresses,
 ) -> Result<ServerSpec, InvalidSetting> {
+    let process = match &addresses.seat {
+        Some(member) => roles::process(member, settings, &addresses)?,
+        None => standalone(settings.clone(), &addresses)?,
+    };
+    let Process { arguments, config_file, config, variables, ports } = process;
+    // Applying the environment is idempotent, so a restart works.
+    let script =
+        format!("bin/apply-config-from-env.py conf/{config_file} && exec bin/pulsar {arguments}");
+    let jvm_variables = [
+        ("PULSAR_GC", "-XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData"),
+        // A single space turns the GC log off; empty would mean the default.
+        ("PULSAR_GC_LOG", " "),
+    ];
+    let mut env = Vec::from_iter(owned(&variables).chain(owned(&jvm_variables)));
+    env.extend(config.into_iter().map(|(key, value)| (format!("PULSAR_PREFIX_{key}"), value)));
     Ok(ServerSpec {
         kind: ServerKind::Pulsar,
         pin: pin.to_owned(),
         local_image: format!("ackproof/pulsar:{pin}"),
         upstream_image: format!("apachepulsar/pulsar:{pin}"),
-        command: ["bash", "-c", START_SCRIPT].map(str::to_owned).to_vec(),
-        env: environment(settings)?,
-        ports: vec![(addresses.behind_link, SERVICE_PORT), (addresses.observer, ADMIN_PORT)],
-        seat: None,
+        command: vec![String::from("bash"), String::from("-c"), script],
+        env,
+        ports,
+        seat: addresses.seat,
         data_path: "/pulsar/data".to_owned(),
         full_disk: FULL_DISK,
         contents: "/pulsar/lib/*.jar",
@@ -79,34 +114,55 @@ pub fn server_spec(
     })
 }
 
-fn environment(
-    settings: &BTreeMap<String, String>,
-) -> Result<Vec<(String, String)>, InvalidSetting> {
-    let mut config: BTreeMap<String, String> =
-        DEFAULTS.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    if enables_transaction_coordinator(settings) {
-        // Transaction state is stored in a system topic.
-        config.insert("systemTopicEnabled".to_owned(), "true".to_owned());
+fn standalone(
+    mut settings: Config,
+    addresses: &ServerAddresses,
+) -> Result<Process, InvalidSetting> {
+    let mut variables = vec![("PULSAR_MEM", BROKER_MEMORY)];
+    let (store_setting, zookeeper) = STANDALONE_ZOOKEEPER;
+    match settings.remove(store_setting).as_deref() {
+        None | Some("rocksdb") => {}
+        Some(store) if store == zookeeper => {
+            variables.push(("PULSAR_STANDALONE_USE_ZOOKEEPER", "1"));
+        }
+        Some(_) => {
+            let reason = "the value must be `rocksdb` or `zookeeper`";
+            return Err(InvalidSetting::new(ServerKind::Pulsar, store_setting, reason));
+        }
     }
+    if enables_transaction_coordinator(&settings) {
+        // Transaction state is stored in a system topic.
+        settings.entry("systemTopicEnabled".to_owned()).or_insert_with(|| "true".to_owned());
+    }
+    let mut config = config_with(&STANDALONE_DEFAULTS, &settings)?;
+    config.insert("advertisedAddress".to_owned(), "127.0.0.1".to_owned());
+    Ok(Process {
+        // Without the functions worker and stream storage.
+        arguments: "standalone -nfw -nss",
+        config_file: "standalone.conf",
+        config,
+        variables,
+        ports: vec![(addresses.behind_link, SERVICE_PORT), (addresses.observer, ADMIN_PORT)],
+    })
+}
+
+/// The common defaults, overridden by `defaults` and then by a scenario's `settings`.
+pub(super) fn config_with(
+    defaults: &[(&str, &str)],
+    settings: &Config,
+) -> Result<Config, InvalidSetting> {
+    let mut config: Config = owned(&DEFAULTS).chain(owned(defaults)).collect();
     for (key, value) in settings {
         validate(key, value)
             .map_err(|reason| InvalidSetting::new(ServerKind::Pulsar, key, reason))?;
         config.insert(key.clone(), value.clone());
     }
-    config.insert("advertisedAddress".to_owned(), "127.0.0.1".to_owned());
     config.insert("forceDeleteNamespaceAllowed".to_owned(), "true".to_owned());
+    Ok(config)
+}
 
-    let mut env = vec![
-        ("PULSAR_MEM".to_owned(), "-Xmx192m -XX:MaxDirectMemorySize=128m".to_owned()),
-        (
-            "PULSAR_GC".to_owned(),
-            "-XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData".to_owned(),
-        ),
-        // A single space turns the GC log off; empty would mean the default.
-        ("PULSAR_GC_LOG".to_owned(), " ".to_owned()),
-    ];
-    env.extend(config.into_iter().map(|(key, value)| (format!("PULSAR_PREFIX_{key}"), value)));
-    Ok(env)
+pub(super) fn owned(pairs: &[(&str, &str)]) -> impl Iterator<Item = (String, String)> {
+    pairs.iter().map(|&(key, value)| (key.to_owned(), value.to_owned()))
 }
 
 /// The script writes `key=value` lines, and the key is part of a variable's name.
@@ -175,6 +231,15 @@ mod tests {
             system_topics(&[(coordinator, "true"), ("systemTopicEnabled", "false")]),
             "false"
         );
+    }
+
+    #[test]
+    fn a_standalone_server_can_keep_its_metadata_in_zookeeper() {
+        let with_store = |store| spec(&[("standalone.metadataStore", store)]);
+        let variable = "PULSAR_STANDALONE_USE_ZOOKEEPER";
+        assert_eq!(value(&with_store("zookeeper").unwrap(), variable), ["1"]);
+        assert_eq!(with_store("rocksdb"), spec(&[]));
+        assert!(with_store("etcd").is_err());
     }
 
     #[test]

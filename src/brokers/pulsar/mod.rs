@@ -6,6 +6,7 @@ mod admin;
 mod admin_tests;
 mod alter;
 mod chunks;
+pub(crate) mod cluster;
 mod compaction;
 mod connection;
 mod container;
@@ -16,6 +17,7 @@ mod legacy_properties;
 mod log;
 mod message_cache;
 mod namespace;
+mod policies;
 mod reader;
 mod stats;
 mod topic;
@@ -48,7 +50,7 @@ const COORDINATOR_TOPIC: &str = "pulsar/system/transaction_coordinator_assign";
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(8);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Provisions, reads and administers a standalone Pulsar or an existing cluster.
+/// Provisions, reads and administers a standalone Pulsar or a cluster.
 pub struct PulsarObserver {
     admin: AdminClient,
 }
@@ -132,6 +134,12 @@ impl PulsarObserver {
         .map_err(|error| broker_error("reach the topic", &error))?
     }
 
+    /// The broker writes and reads a message.
+    async fn check_health(&self) -> Result<(), BrokerError> {
+        let response = self.admin.request(Method::GET, &["brokers", "health"], None).await?;
+        response.require_success("pass the health check")
+    }
+
     async fn request_version(&self) -> Result<AdminResponse, BrokerError> {
         self.admin.request(Method::GET, &["brokers", "version"], None).await
     }
@@ -165,10 +173,7 @@ impl Broker for PulsarObserver {
         // The broker may have restarted.
         self.admin.messages.clear();
         // The health check passes while the tenant is still missing, so it is not enough.
-        let health = self.admin.request(Method::GET, &["brokers", "health"], None).await?;
-        if !health.is_success() {
-            return Err(broker_error("probe", &format!("health: {}", health.summary())));
-        }
+        self.check_health().await?;
         let namespaces: Option<Vec<String>> =
             self.admin.get(&["namespaces", "public"], &[]).await?;
         if !namespaces.unwrap_or_default().iter().any(|name| name == "public/default") {
@@ -201,10 +206,9 @@ impl Broker for PulsarObserver {
             self.wait_for_transaction_coordinator().await?;
         }
         self.create_namespace(namespace_of(names)).await?;
-        for (policy, json) in topology.settings_of(BrokerKind::Pulsar) {
-            self.set_policy(namespace_of(names), policy, json).await?;
-        }
+        self.set_namespace_policies(names, topology).await?;
         self.create_topic(&names.source, topology.partitions).await?;
+        self.set_topic_policies(names, topology).await?;
         for subscription in names.destinations.values() {
             // Subscribe first: Pulsar may trim messages that no subscription retains.
             self.create_subscription(&names.source, subscription).await?;
@@ -229,11 +233,7 @@ impl Broker for PulsarObserver {
         names: &UnitNames,
         topology: &Topology,
     ) -> Result<BTreeMap<String, String>, BrokerError> {
-        let mut values = BTreeMap::new();
-        for (policy, json) in topology.settings_of(BrokerKind::Pulsar) {
-            let value = self.read_policy(namespace_of(names), policy, json).await?;
-            values.insert(policy.to_owned(), value);
-        }
+        let mut values = self.read_policies(names, topology).await?;
         for (partition, entries) in self.compacted_entry_counts(&names.source).await? {
             values.insert(format!("compacted messages of {partition}"), entries.to_string());
         }
@@ -402,6 +402,8 @@ impl Broker for PulsarObserver {
             AdminAction::DeleteRecords => self.delete_records(names.topic(topic)).await,
             AdminAction::Rewind => self.rewind(names, topic).await,
             AdminAction::Compact => self.compact(names.topic(topic)).await,
+            AdminAction::MoveTopic => self.topic(names.topic(topic)).move_by(1).await,
+            AdminAction::MoveTopicBack => self.topic(names.topic(topic)).move_by(-1).await,
             AdminAction::RaiseFeatures => {
                 let text = "Pulsar does not support feature levels".to_owned();
                 Ok(AdminOutcome { text, holds: false })

@@ -1,9 +1,8 @@
-//! Creates, configures and deletes namespaces.
+//! Creates and deletes namespaces.
 
 use std::time::Instant;
 
-use reqwest::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::admin::broker_error;
 use super::{POLL_INTERVAL, PulsarObserver, SETTLE_TIMEOUT, namespace_path};
@@ -30,43 +29,6 @@ impl PulsarObserver {
         self.admin.create("create a tenant", &["tenants", tenant], Some(&body)).await.map(drop)
     }
 
-    /// `policy` is a name in the admin API, such as `deduplication`. This is idempotent.
-    pub(crate) async fn set_policy(
-        &self,
-        namespace: &str,
-        policy: &str,
-        json: &str,
-    ) -> Result<(), BrokerError> {
-        let operation = format!("set the namespace policy {policy} to {json}");
-        let mut path = namespace_path(namespace);
-        path.push(policy);
-        let response = self.admin.request(Method::POST, &path, Some(json)).await?;
-        response.require_success(&operation)
-    }
-
-    /// Returns the current JSON of a policy that was set to `configured`.
-    pub(super) async fn read_policy(
-        &self,
-        namespace: &str,
-        policy: &str,
-        configured: &str,
-    ) -> Result<String, BrokerError> {
-        // A backlog quota is set alone, but read from a map of all quotas (Pulsar 4.0.7 and 4.2.4).
-        let (endpoint, pointer) = match policy {
-            "backlogQuota" => ("backlogQuotaMap", "/destination_storage"),
-            _ => (policy, ""),
-        };
-        let mut path = namespace_path(namespace);
-        path.push(endpoint);
-        let body: Option<Value> = self.admin.get(&path, &[]).await?;
-        let Some(current) = body.as_ref().and_then(|body| body.pointer(pointer)) else {
-            let operation = format!("read the namespace policy {policy}");
-            return Err(broker_error(&operation, "the broker returned no value"));
-        };
-        let configured: Value = serde_json::from_str(configured).unwrap_or_default();
-        Ok(only_configured_fields(current.clone(), &configured).to_string())
-    }
-
     pub(super) async fn delete_namespace(&self, namespace: &str) -> Result<(), BrokerError> {
         let operation = "delete a namespace";
         wait::until(operation, Instant::now() + SETTLE_TIMEOUT, POLL_INTERVAL, || async {
@@ -82,25 +44,5 @@ impl PulsarObserver {
         })
         .await
         .map_err(|error| broker_error(operation, &error))?
-    }
-}
-
-/// A newer Pulsar can add fields to a policy, which must not count as a change.
-fn only_configured_fields(mut current: Value, configured: &Value) -> Value {
-    if let (Value::Object(current), Value::Object(configured)) = (&mut current, configured) {
-        current.retain(|field, _| configured.contains_key(field));
-    }
-    current
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn policy_fields_that_were_not_configured_are_ignored() {
-        let current = json!({"sizeMB": 5, "added": true});
-        assert_eq!(only_configured_fields(current, &json!({"sizeMB": 4})), json!({"sizeMB": 5}));
-        assert_eq!(only_configured_fields(json!(3), &json!(3)), json!(3));
     }
 }

@@ -44,10 +44,12 @@ impl Reader {
     pub async fn open(admin: &AdminClient, partition: &str, first: EntryId) -> Result<Self> {
         static READERS: AtomicU64 = AtomicU64::new(0);
         let topic = format!("persistent://{partition}");
-        let port = match &admin.external_cluster {
-            Some(cluster) => Self::look_up(cluster.service_port()?, &topic).await?,
-            None => admin.service_port.ok_or_else(|| Error::other("no service port is known"))?,
+        let port = match (&admin.external_cluster, &admin.directory) {
+            (Some(cluster), _) => Some(Self::look_up(cluster.service_port()?, &topic).await?),
+            (_, Some(nodes)) => admin.owner_port(nodes, partition).await.map_err(Error::other)?,
+            (None, None) => admin.service_port,
         };
+        let port = port.ok_or_else(|| Error::other("no service port is known"))?;
         let mut connection = Connection::open(port, STALL_TIMEOUT).await?;
         let name = format!("{SUBSCRIPTION_PREFIX}{}", READERS.fetch_add(1, Ordering::Relaxed));
         let (ledger, entry) = first;

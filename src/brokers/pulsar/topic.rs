@@ -44,7 +44,8 @@ impl<'a> Topic<'a> {
         Ok(metadata.map_or(0, |metadata| metadata.partitions))
     }
 
-    async fn partition_names(&self) -> Result<Vec<String>, BrokerError> {
+    /// Never empty.
+    pub async fn partition_names(&self) -> Result<Vec<String>, BrokerError> {
         Ok(match self.partition_count().await? {
             0 => vec![self.name.to_owned()],
             count => (0..count).map(|index| format!("{}-partition-{index}", self.name)).collect(),

@@ -61,7 +61,7 @@ pub(crate) struct ChaosArguments {
     #[arg(long, value_name = "N")]
     #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MAX_STEPS)))]
     fault_count: Option<u32>,
-    /// Start this many Kafka brokers. `leader_loss` and `partition` need 3.
+    /// Start a cluster with this many brokers. The loss of a node needs 3, or 2 on Pulsar.
     #[arg(long, value_name = "N", default_value_t = 1)]
     nodes: u32,
     /// Set the topic's partition count.

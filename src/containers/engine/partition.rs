@@ -1,4 +1,4 @@
-//! Partitions one broker from its cluster by moving its container to another Docker network.
+//! Partitions one node from its cluster by moving its container to another Docker network.
 //! Docker publishes its ports again on the network that remains, so clients still reach it.
 
 use std::sync::Arc;
@@ -16,14 +16,15 @@ use crate::wait::{self, PollOutcome};
 const DEFAULT_NETWORK: &str = "bridge";
 const ROUTE_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// Connects to the inter-broker listener at the address `$0`.
-const PROBE: &str = r#"if timeout 2 bash -c ": </dev/tcp/$0/9094" 2>/dev/null; then echo open; fi"#;
+const KAFKA_BROKER_PORT: u16 = 9094;
+/// Connects to the address `$0`.
+const PROBE: &str = r#"if timeout 2 bash -c ": </dev/tcp/$0" 2>/dev/null; then echo open; fi"#;
 
-/// A container and the address of another one.
+/// A container, and the `IP/PORT` on which another one serves its peers.
 type Route<'a> = (&'a ServerContainer, String);
 
 impl ServerContainer {
-    /// Cuts the broker off from its peers and returns the proof. A failed attempt is undone.
+    /// Cuts the node off from its peers and returns the proof. A failed attempt is undone.
     pub(crate) async fn isolate(&self, peers: &[Arc<Self>]) -> Result<String, EnvError> {
         let network = self.cluster_network()?;
         let routes = self.routes(peers).await?;
@@ -34,7 +35,7 @@ impl ServerContainer {
             self.switch_network(DEFAULT_NETWORK, network).await?;
             return Err(error);
         }
-        Ok(format!("all {} TCP probes to and from the other brokers now fail", routes.len()))
+        Ok(format!("all {} TCP probes to and from the other nodes now fail", routes.len()))
     }
 
     /// Heals the partition and returns the proof.
@@ -42,7 +43,7 @@ impl ServerContainer {
         self.switch_network(DEFAULT_NETWORK, self.cluster_network()?).await?;
         let routes = self.routes(peers).await?;
         await_open(&routes, routes.len()).await?;
-        Ok(format!("all {} TCP probes to and from the other brokers succeed", routes.len()))
+        Ok(format!("all {} TCP probes to and from the other nodes succeed", routes.len()))
     }
 
     fn cluster_network(&self) -> Result<&str, EnvError> {
@@ -73,17 +74,19 @@ impl ServerContainer {
     async fn cluster_address(&self) -> Result<String, EnvError> {
         let network = self.cluster_network()?;
         let container = inspect(&self.engine.docker, self.id()).await.map_err(failed)?;
+        let port = self.spec.pulsar_node().map_or(KAFKA_BROKER_PORT, |node| node.role.port());
         container
             .network_settings
             .and_then(|settings| settings.networks?.remove(network)?.ip_address)
             .filter(|address| !address.is_empty())
-            .ok_or_else(|| failed(format!("a broker has no address on the network {network}")))
+            .map(|address| format!("{address}/{port}"))
+            .ok_or_else(|| failed(format!("a node has no address on the network {network}")))
     }
 }
 
 /// Waits until exactly `expected` routes are open.
 async fn await_open(routes: &[Route<'_>], expected: usize) -> Result<(), EnvError> {
-    let goal = format!("{expected} of {} routes between the brokers to be open", routes.len());
+    let goal = format!("{expected} of {} routes between the nodes to be open", routes.len());
     wait::until(&goal, Instant::now() + ROUTE_TIMEOUT, POLL_INTERVAL, || async {
         let probes: Vec<_> = routes.iter().map(|(from, to)| is_open(from, to)).collect();
         let open_count = match try_join_all(probes).await {
@@ -102,5 +105,5 @@ async fn is_open(from: &ServerContainer, address: &str) -> Result<bool, EnvError
 }
 
 fn failed(reason: impl std::fmt::Display) -> EnvError {
-    EnvError::new("cannot change the network between the brokers", reason)
+    EnvError::new("cannot change the network between the nodes", reason)
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::names::ServerKind;
+use crate::names::pulsar_node::BOOKIES;
 use crate::plan::ServerKey;
 
 const BROKERS_PER_CORE: usize = 2;
@@ -21,13 +22,14 @@ impl BootSlots {
         Self { free: Arc::new(Semaphore::new(total)), total: total.try_into().unwrap_or(u32::MAX) }
     }
 
-    /// Waits for a slot for each broker of the server. A database needs none.
+    /// Waits for a slot for each broker and bookie of the server. A database needs none.
     pub(super) async fn reserve(&self, server: &ServerKey) -> Option<SemaphorePermit<'_>> {
         if server.kind == ServerKind::Postgres {
             return None;
         }
-        // The brokers of a cluster must boot together, even if there are fewer slots.
-        let needed = server.nodes.min(self.total);
+        let bookies = if server.is_pulsar_cluster() { BOOKIES } else { 0 };
+        // The nodes of a cluster must boot together, even if there are fewer slots.
+        let needed = (server.nodes + bookies).min(self.total);
         // The semaphore is never closed.
         self.free.acquire_many(needed).await.ok()
     }

@@ -4,11 +4,22 @@ use super::Server;
 use super::seeds::FROM_COMPOSE;
 use crate::evidence::event::{AttestedComponent, AttestedVersion, Event};
 use crate::names::BrokerKind;
+use crate::names::pulsar_node::PulsarNode;
+use crate::proxy::TcpProxy;
 
 impl Server {
+    /// The proxy that clients connect to first. That of a Pulsar cluster is a load balancer, so a
+    /// client can look up the topic's new owner whichever broker is down.
+    pub(in crate::run) fn entry_proxy(&self) -> &TcpProxy {
+        let is_zookeeper = |(_, node)| node == PulsarNode::ZOOKEEPER;
+        let balancer =
+            self.nodes.iter().find(|node| node.pulsar_cluster().is_some_and(is_zookeeper));
+        &balancer.unwrap_or(self.first_node()).link
+    }
+
     /// The address of the broker's proxy.
     pub(in crate::run) fn broker_url(&self, broker: BrokerKind) -> String {
-        let port = self.first_node().link.port();
+        let port = self.entry_proxy().port();
         match broker {
             BrokerKind::Kafka => format!("127.0.0.1:{port}"),
             BrokerKind::Pulsar => format!("pulsar://127.0.0.1:{port}"),

@@ -127,7 +127,7 @@ mod tests {
     use super::*;
     use crate::names::BrokerKind;
     use crate::spec::chaos::{COVERING_STEPS, COVERING_STEPS_WITH_HTTP};
-    use crate::spec::restart::ShutdownMode;
+    use crate::spec::restart::general::Takedown;
 
     const CLUSTER: Environment = Environment {
         broker: BrokerKind::Kafka,
@@ -221,13 +221,17 @@ mod tests {
         }
     }
 
+    fn kinds_without_pulsar_cluster() -> usize {
+        StepKind::ALL.iter().filter(|kind| !kind.needs_pulsar_cluster()).count()
+    }
+
     #[test]
     fn every_seed_covers_each_kind_and_three_commits_of_an_event() {
         for seed in 0..40 {
             let spec = ChaosSpec { count: Some(COVERING_STEPS), ..seeded(seed, &StepKind::ALL) };
             assert_eq!(
                 kinds(&spec, CLUSTER).len(),
-                StepKind::ALL.len() - 2,
+                kinds_without_pulsar_cluster() - 2,
                 "no `unload` or `http`"
             );
             let steps = spec.schedule(CLUSTER, 600, KEYS);
@@ -250,7 +254,7 @@ mod tests {
         let steps = spec.schedule(environment, 600, KEYS);
         let actions: Vec<_> = steps.iter().filter_map(|step| step.action).collect();
         assert!(HttpAction::ALL.iter().all(|action| actions.contains(action)), "{actions:?}");
-        assert_eq!(kinds(&spec, environment).len(), StepKind::ALL.len() - 3);
+        assert_eq!(kinds(&spec, environment).len(), kinds_without_pulsar_cluster() - 3);
         assert_eq!(kinds(&seeded(1, &[StepKind::Http]), environment), [StepKind::Http]);
     }
 
@@ -258,7 +262,7 @@ mod tests {
     fn only_a_lone_kafka_broker_is_never_stopped_gracefully() {
         let is_stopped = |kind, environment| {
             let steps = seeded(1, &[kind]).schedule(environment, 600, KEYS);
-            steps.iter().any(|step| step.down == Some(ShutdownMode::Stopped))
+            steps.iter().any(|step| step.down == Some(Takedown::Stopped))
         };
         let lone_kafka = Environment { nodes: 1, ..CLUSTER };
         let lone_pulsar = Environment { broker: BrokerKind::Pulsar, ..lone_kafka };
@@ -271,7 +275,7 @@ mod tests {
     #[test]
     fn exactly_the_chosen_and_possible_kinds_occur() {
         let mut possible = default_kinds();
-        possible.retain(|kind| *kind != StepKind::Unload);
+        possible.retain(|kind| *kind != StepKind::Unload && !kind.needs_pulsar_cluster());
         assert_eq!(kinds(&seeded(1, &[]), CLUSTER), possible);
         assert_eq!(kinds(&seeded(1, &[StepKind::Kill]), CLUSTER), [StepKind::Kill]);
         let chosen = seeded(1, &[StepKind::Cut, StepKind::Partition]);

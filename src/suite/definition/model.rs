@@ -20,7 +20,7 @@ use crate::suite::repeat::RepeatSpec;
 use crate::suite::schema::{
     CapabilityName, ClauseId, Id, Keyed, OptionOverride, PatternName, SafeName, Scalar, ScenarioId,
 };
-use crate::suite::vocabulary::RECORD_LOCK_SETTING;
+use crate::suite::vocabulary::{RECORD_LOCK_SETTING, STANDALONE_ZOOKEEPER};
 pub use crate::suite::workload::{RawPayload, RepeatPayload, RepeatPublish, Workload};
 pub use crate::suite::workload_subset::WorkloadSubset;
 
@@ -131,7 +131,8 @@ pub struct Topology {
     /// Partitions per topic. On Pulsar, 1 creates a non-partitioned topic.
     #[schemars(range(min = 1, max = 64))]
     pub partitions: u32,
-    /// Brokers in the cluster, each with a replica of every topic. More than 1 requires Kafka.
+    /// Brokers in the cluster. On Kafka, each has a replica of every topic. On Pulsar, 1 is a
+    /// standalone server, and more also start three bookies and ZooKeeper.
     #[serde(default = "one", skip_serializing_if = "is_one")]
     #[schemars(range(min = 1, max = 5))]
     pub nodes: u32,
@@ -154,7 +155,8 @@ pub struct Topology {
     #[schemars(with = "BTreeMap<String, Scalar>")]
     pub database: BTreeMap<String, String>,
     /// Per-unit settings: Kafka topic configs (such as `retention.ms`), or Pulsar namespace
-    /// policies by admin API name with a JSON value (such as `deduplication`: `true`).
+    /// policies by admin API name with a JSON value (such as `deduplication`: `true`). On Pulsar,
+    /// `topic/NAME` is a policy of the source topic, and `topic/schema` is its schema.
     #[serde(default)]
     #[schemars(with = "Keyed<BrokerKind, BTreeMap<String, Scalar>>")]
     pub settings: BTreeMap<BrokerKind, BTreeMap<String, String>>,
@@ -194,6 +196,13 @@ impl Topology {
     /// Whether Pulsar's transaction coordinator is enabled.
     pub fn has_transaction_coordinator(&self) -> bool {
         self.server.get(&BrokerKind::Pulsar).is_some_and(enables_transaction_coordinator)
+    }
+
+    /// Whether Pulsar keeps its metadata in ZooKeeper, and not in a standalone's RocksDB.
+    pub(crate) fn has_zookeeper(&self) -> bool {
+        let (name, zookeeper) = STANDALONE_ZOOKEEPER;
+        let store = self.server.get(&BrokerKind::Pulsar).and_then(|settings| settings.get(name));
+        self.nodes > 1 || store.is_some_and(|store| store == zookeeper)
     }
 
     /// The unit's Kafka topic configs or Pulsar namespace policies.

@@ -147,6 +147,10 @@ pub fn capability_applies_to(capability: &str, broker: BrokerKind) -> bool {
     CAPABILITIES.iter().any(|(name, brokers)| *name == capability && brokers.contains(&broker))
 }
 
+/// The entry of `topology.server` that gives a standalone Pulsar an embedded ZooKeeper. Pulsar has
+/// no setting for that, and none with a dot.
+pub(crate) const STANDALONE_ZOOKEEPER: (&str, &str) = ("standalone.metadataStore", "zookeeper");
+
 /// Version of the delivery contract. Increase it when a clause is added, removed or changed.
 pub const CONTRACT_VERSION: u32 = 1;
 

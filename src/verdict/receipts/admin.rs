@@ -20,6 +20,15 @@ pub(super) fn confirm_republish(stages: &Stages<'_>) -> Receipt {
     Ok(outcome.ok_or("the services did not finish, so nothing was published again")?)
 }
 
+/// Confirms a step that moves the topic to another broker and back.
+pub(super) fn confirm_moves(stages: &Stages<'_>) -> Receipt {
+    let mut moves = stages.to_vec();
+    moves.retain(|(_, stage)| matches!(stage, FaultStage::Administered { .. }));
+    let away = outcome(&moves)?.ok_or("the topic was not moved")?;
+    let back = outcome(&moves[1..])?.ok_or("the topic was not moved back")?;
+    Ok(format!("{away}; {back}"))
+}
+
 /// The response to the recorded action, if there is one. Fails if it had no effect.
 pub(super) fn outcome(stages: &Stages<'_>) -> Result<Option<String>, Unconfirmed> {
     match find_action(stages) {
@@ -28,7 +37,7 @@ pub(super) fn outcome(stages: &Stages<'_>) -> Result<Option<String>, Unconfirmed
     }
 }
 
-/// The recorded action's name, its response and whether it took effect. A step has at most one.
+/// The first recorded action's name, its response and whether it took effect.
 pub(super) fn find_action<'a>(stages: &Stages<'a>) -> Option<(&'a str, &'a str, bool)> {
     stages.iter().find_map(|&(_, stage)| {
         let FaultStage::Administered { action, answer, took_effect } = stage else { return None };

@@ -4,9 +4,12 @@
 use std::collections::BTreeMap;
 
 use super::Unconfirmed::{Failed, NoEffect};
-use super::{Receipt, Stages, admin, cut, frame, freeze, http, kill, restart, stall, terminate};
+use super::{
+    Receipt, Stages, admin, cluster, cut, frame, freeze, http, kill, restart, stall, terminate,
+};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage};
+use crate::names::pulsar_node::NodeRole;
 use crate::names::serialized_name;
 use crate::spec::chaos::{ChaosSpec, Step, StepKind};
 use crate::verdict::FaultReport;
@@ -48,11 +51,13 @@ fn describe_trigger(step: &Step) -> String {
 }
 
 fn target(spec: &ChaosSpec, step: &Step) -> String {
-    if let Some(server) = step.fault.unavailable_server() {
+    if let Some(role @ (NodeRole::Bookie | NodeRole::ZooKeeper)) = step.fault.lost_role() {
+        role.command().to_owned()
+    } else if let Some(server) = step.fault.unavailable_server() {
         serialized_name(&server)
     } else if matches!(step.fault, StepKind::Cut | StepKind::Outage) || step.fault.fails_request() {
         cut::target(step.link())
-    } else if matches!(step.fault, StepKind::Unload | StepKind::Duplicate) {
+    } else if matches!(step.fault, StepKind::Unload | StepKind::MoveTopic | StepKind::Duplicate) {
         String::from("source")
     } else {
         spec.worker.clone()
@@ -83,6 +88,10 @@ fn confirm_fault(step: &Step, stages: &Stages<'_>) -> Receipt {
         return Err(Failed(format!("{name}: {response}")));
     }
     match step.fault {
+        kind if kind.lost_role().is_some() && cluster::has_lost_node(stages) => {
+            cluster::confirm_loss(step.down(), 1, stages)
+        }
+        StepKind::MoveTopic => admin::confirm_moves(stages),
         StepKind::Kill => kill::confirm_step(stages),
         StepKind::Terminate | StepKind::ScaleDown => terminate::confirm_step(stages),
         StepKind::Freeze => freeze::confirm_step(stages),

@@ -2,19 +2,19 @@
 //! and came back.
 
 use super::Unconfirmed::NoEffect;
-use super::{Receipt, Stages, Unconfirmed, frame, trigger};
+use super::{Receipt, Stages, Unconfirmed, cluster, frame, trigger};
 use crate::checks::{Scope, format_count};
 use crate::evidence::History;
 use crate::evidence::event::{ContainerState, FaultStage};
 use crate::names::{ServerKind, serialized_name};
 use crate::spec::chaos::Step;
-use crate::spec::restart::{RestartSpec, ShutdownMode};
+use crate::spec::restart::general::{Restart, Takedown};
 
 /// The exit code that the container engine reports for a process that SIGKILL ended.
 const KILLED_EXIT_CODE: i64 = 137;
 
 pub(super) fn confirm(
-    spec: &RestartSpec,
+    spec: &Restart,
     stages: &Stages<'_>,
     history: &History,
     scope: &Scope,
@@ -39,13 +39,21 @@ pub(super) fn confirm(
     if spec.alone_for.is_none() && !trigger::had_work_left(since_seq, stages, history) {
         return Err(mismatch!("the running workers had finished before {server} outage"));
     }
+    if cluster::has_lost_node(stages) {
+        let receipt = cluster::confirm_loss(spec.how, spec.count.unwrap_or(1), stages)?;
+        return Ok(format!("{receipt}, while {occasion}"));
+    }
     let receipt = outage.confirm_return()?;
     Ok(format!("{receipt}, while {occasion}; probe result: {}", outage.probe_result))
 }
 
 /// The record after which a worker must still have had work. A faulty worker may not wait for the
 /// database to come back, so it only has to have work when the database goes down.
-fn work_required_since(spec: &RestartSpec, outage: &Outage<'_>, stages: &Stages<'_>) -> u64 {
+fn work_required_since(spec: &Restart, outage: &Outage<'_>, stages: &Stages<'_>) -> u64 {
+    // Other nodes take over, so the work can end before this one is back.
+    if outage.after.pulsar_node().is_some() {
+        return outage.down_seq;
+    }
     if outage.after.server != ServerKind::Postgres {
         return outage.back_seq;
     }
@@ -63,16 +71,28 @@ pub(super) fn confirm_step(step: &Step, stages: &Stages<'_>) -> Receipt {
     let Some((_, FaultStage::ServerDown { then: container, .. })) = stages.first() else {
         return Err(NoEffect);
     };
-    let node = container.node.map(|node| format!(" node {node}")).unwrap_or_default();
-    let server = format!("{}{node}", container.server);
-    Outage::find(&server, step.down(), stages)?.confirm_return()
+    confirm_outage(container, step.down(), stages)
+}
+
+/// Confirms that this container went down and came back. `stages` have no other's outage.
+pub(super) fn confirm_outage(
+    container: &ContainerState,
+    how: Takedown,
+    stages: &Stages<'_>,
+) -> Receipt {
+    let server = match (container.pulsar_node(), container.node) {
+        (Some(node), _) => node.to_string(),
+        (None, Some(number)) => format!("{} node {number}", container.server),
+        (None, None) => container.server.to_string(),
+    };
+    Outage::find(&server, how, stages)?.confirm_return()
 }
 
 /// The records of a server that went down and came back.
 struct Outage<'a> {
     /// The server's name in sentences.
     server: &'a str,
-    how: ShutdownMode,
+    how: Takedown,
     /// How it went down, such as `was killed`.
     shutdown: String,
     before: &'a ContainerState,
@@ -86,7 +106,7 @@ struct Outage<'a> {
 
 impl<'a> Outage<'a> {
     /// Fails unless the server went down as `how` asks, and did not respond until it was back.
-    fn find(server: &'a str, how: ShutdownMode, stages: &Stages<'a>) -> Result<Self, Unconfirmed> {
+    fn find(server: &'a str, how: Takedown, stages: &Stages<'a>) -> Result<Self, Unconfirmed> {
         let down = stages.iter().find(|(_, stage)| matches!(stage, FaultStage::ServerDown { .. }));
         let Some((down_seq, FaultStage::ServerDown { before, then: while_down })) = down.copied()
         else {
@@ -116,16 +136,19 @@ impl<'a> Outage<'a> {
         })
     }
 
-    /// The container must have been started again, unless it was only paused.
+    /// The container must have been started again, unless it was only paused or isolated.
     fn confirm_return(&self) -> Receipt {
         let Self { server, shutdown, down_ms, .. } = self;
         let was_restarted = self.after.started_at != self.before.started_at;
         match self.how {
-            ShutdownMode::Stopped | ShutdownMode::Killed if !was_restarted => {
+            Takedown::Stopped | Takedown::Killed if !was_restarted => {
                 Err(mismatch!("{server} did not restart: its start time is unchanged"))
             }
-            ShutdownMode::Paused if was_restarted => {
+            Takedown::Paused if was_restarted => {
                 Err(mismatch!("{server} was restarted instead of frozen"))
+            }
+            Takedown::Isolated if was_restarted => {
+                Err(mismatch!("{server} was restarted instead of isolated"))
             }
             _ => Ok(format!("{server} {shutdown} and was down for {down_ms} ms")),
         }
@@ -145,15 +168,16 @@ pub(super) fn check_frame_held(stages: &Stages<'_>) -> Result<(), Unconfirmed> {
 
 /// Confirms from the container's state that the server went down as `how` asks. The evidence
 /// continues a sentence that starts with the server's name.
-pub(super) fn confirm_down(server: &str, how: ShutdownMode, state: &ContainerState) -> Receipt {
+pub(super) fn confirm_down(server: &str, how: Takedown, state: &ContainerState) -> Receipt {
     let mode = serialized_name(&how);
     match (how, state.running, state.exit_code) {
-        (ShutdownMode::Paused, true, _) if state.paused => Ok(String::from("was frozen")),
-        (ShutdownMode::Killed, false, Some(KILLED_EXIT_CODE)) => Ok(String::from("was killed")),
-        (ShutdownMode::Stopped, false, Some(KILLED_EXIT_CODE)) => {
+        (Takedown::Paused, true, _) if state.paused => Ok(String::from("was frozen")),
+        (Takedown::Isolated, true, _) => Ok(String::from("was cut off from the other nodes")),
+        (Takedown::Killed, false, Some(KILLED_EXIT_CODE)) => Ok(String::from("was killed")),
+        (Takedown::Stopped, false, Some(KILLED_EXIT_CODE)) => {
             Err(mismatch!("{server} had to be killed to stop"))
         }
-        (ShutdownMode::Stopped, false, Some(code)) => Ok(format!("exited with code {code}")),
+        (Takedown::Stopped, false, Some(code)) => Ok(format!("exited with code {code}")),
         (_, true, _) => Err(mismatch!("{server} kept running instead of being {mode}")),
         (_, false, code) => {
             Err(mismatch!("{server} exited with code {code:?} instead of being {mode}"))

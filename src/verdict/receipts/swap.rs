@@ -1,11 +1,16 @@
 //! Confirms an upgrade or a rollback: each container went down with one version and came back with
 //! the other. If the upgrade path expects that version to reject the data, the first must resume.
 
+use std::ops::RangeInclusive;
+
 use super::{Receipt, Stages, Unconfirmed, frame, restart, trigger};
+use crate::checks::fault_windows::stages_of;
+use crate::checks::outages::{ClientSuccess, OutageMetrics, client_successes, measure_outages_in};
 use crate::checks::{Scope, format_count};
 use crate::evidence::History;
 use crate::evidence::event::{ContainerState, FaultStage};
 use crate::names::ServerKind;
+use crate::spec::FaultSpec;
 use crate::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome};
 use crate::suite::server_pin;
 
@@ -22,10 +27,9 @@ pub(super) fn confirm(
     let path = scope.path.as_ref().ok_or("the plan has no upgrade path")?;
     restart::check_frame_held(stages)?;
     let is_broker = !spec.target.matches(ServerKind::Postgres);
+    let successes = client_successes(history);
     let mut receipts = Vec::new();
-    let stages_by_container =
-        stages.split_inclusive(|(_, stage)| matches!(stage, FaultStage::Healed { .. }));
-    for container_stages in stages_by_container {
+    for container_stages in by_container(stages) {
         let change = VersionChange::from_stages(container_stages)?;
         let down_ms = change.down_ms;
         let required = spec.down_for;
@@ -38,13 +42,59 @@ pub(super) fn confirm(
                 change.before
             ));
         }
-        receipts.push(change.confirm(spec, path)?);
+        let receipt = change.confirm(spec, path)?;
+        let step = change.measure(spec, history, &successes);
+        let node = step.node.as_ref().map(|node| format!("{node}: ")).unwrap_or_default();
+        let pauses = step.describe_pauses().map(|text| format!(" ({text})")).unwrap_or_default();
+        receipts.push(format!("{node}{receipt}{pauses}"));
     }
     Ok(format!("{}, while {occasion}", receipts.join("; then ")))
 }
 
+/// Each container's change ends with `Healed`.
+fn by_container<'s, 'a>(stages: &'s Stages<'a>) -> impl Iterator<Item = &'s Stages<'a>> {
+    stages.split_inclusive(|(_, stage)| matches!(stage, FaultStage::Healed { .. }))
+}
+
+/// The completed steps of a unit's upgrades and rollbacks, in order.
+pub(in crate::verdict) fn upgrade_steps(history: &History, scope: &Scope) -> Vec<UpgradeStep> {
+    let mut steps = Vec::new();
+    for fault in &scope.faults {
+        let FaultSpec::Swap(spec) = fault else { continue };
+        let stages = stages_of(history, &spec.id);
+        let successes = client_successes(history);
+        let changes = by_container(&stages).flat_map(VersionChange::from_stages);
+        steps.extend(changes.map(|change| change.measure(spec, history, &successes)));
+    }
+    steps
+}
+
+/// One container's change of version, and the downtime that the clients saw.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct UpgradeStep {
+    pub(crate) fault: String,
+    /// For example `bookie 2`. `None` for a single server.
+    pub(crate) node: Option<String>,
+    pub(crate) before: String,
+    pub(crate) after: String,
+    pub(crate) pauses: OutageMetrics,
+}
+
+impl UpgradeStep {
+    /// `None` if no client was running.
+    pub(crate) fn describe_pauses(&self) -> Option<String> {
+        let OutageMetrics { unconfirmed_ms, undelivered_ms, .. } = self.pauses;
+        let publishes = unconfirmed_ms.map(|ms| format!("{ms} ms between publishes"));
+        let deliveries = undelivered_ms.map(|ms| format!("{ms} ms for a delivery"));
+        let pauses: Vec<String> = publishes.into_iter().chain(deliveries).collect();
+        (!pauses.is_empty()).then(|| format!("at most {}", pauses.join(", ")))
+    }
+}
+
 /// The replacement of one container by another version on the same data.
 struct VersionChange<'a> {
+    /// The sequence numbers of its first and last record.
+    records: RangeInclusive<u64>,
     down_state: &'a ContainerState,
     back_seq: u64,
     down_ms: u64,
@@ -87,12 +137,32 @@ impl<'a> VersionChange<'a> {
             let times = format_count(versions.len() as u64, "time");
             return Err(mismatch!("the server reported its version {times}, expected twice"));
         };
-        Ok(Self { down_state, back_seq, down_ms, rejection, is_restored, before, after })
+        let records = stages[0].0..=stages[stages.len() - 1].0;
+        Ok(Self { records, down_state, back_seq, down_ms, rejection, is_restored, before, after })
+    }
+
+    fn measure(
+        &self,
+        spec: &SwapSpec,
+        history: &History,
+        successes: &[ClientSuccess],
+    ) -> UpgradeStep {
+        let node = match self.down_state.pulsar_node() {
+            Some(node) => Some(node.to_string()),
+            None => self.down_state.node.map(|number| format!("broker {number}")),
+        };
+        UpgradeStep {
+            fault: spec.id.clone(),
+            node,
+            before: self.before.to_owned(),
+            after: self.after.to_owned(),
+            pauses: measure_outages_in(self.records.clone(), history, successes),
+        }
     }
 
     fn confirm(&self, spec: &SwapSpec, path: &ServerUpgradePath) -> Receipt {
         let Self { down_state, down_ms, rejection, is_restored, before, after, .. } = *self;
-        let shutdown = restart::confirm_down(before, spec.how, down_state)?;
+        let shutdown = restart::confirm_down(before, spec.how.into(), down_state)?;
         let target = path.version(spec.to);
         match (rejection, path.expected_outcome(spec)) {
             (Some(message), UpgradeOutcome::TakesOver) => {

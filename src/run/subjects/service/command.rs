@@ -102,7 +102,7 @@ async fn placeholder_values(
     Ok([
         context.broker_url(),
         String::from("127.0.0.1"),
-        context.server.first_node().link.port().to_string(),
+        context.server.entry_proxy().port().to_string(),
         topic,
         group,
         dlq,

@@ -155,7 +155,7 @@ pub(super) async fn open_ports(
         {
             let Some(port) = port else { continue };
             if listeners.iter().all(|listener| listener.port() != port) {
-                listeners.push(server.first_node().link.listen_also_on(port).await?);
+                listeners.push(server.entry_proxy().listen_also_on(port).await?);
             }
         }
     }

@@ -181,7 +181,7 @@ impl StepScheduler {
             kind if kind.fails_request() => Some(Resource::Connections(step.link())),
             StepKind::Duplicate => Some(Resource::Producer),
             StepKind::Http => Some(Resource::HttpEndpoints),
-            StepKind::Unload => Some(Resource::Server(ServerRole::Broker)),
+            StepKind::Unload | StepKind::MoveTopic => Some(Resource::Server(ServerRole::Broker)),
             kind => kind.unavailable_server().map(Resource::Server),
         };
         if instance.iter().chain(&shared).any(|resource| self.is_in_use(resource)) {

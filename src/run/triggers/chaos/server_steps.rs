@@ -8,9 +8,11 @@ use super::step::{ActiveStep, Healing};
 use crate::brokers::kafka::leader::{self, Leader};
 use crate::env::EnvError;
 use crate::faults::admin;
+use crate::faults::cluster::NodeLoss;
 use crate::faults::downtime::{Outage, READY_TIMEOUT};
-use crate::faults::target::ServerControl;
-use crate::names::TopicRole;
+use crate::faults::target::{Cluster, ServerControl};
+use crate::names::pulsar_node::NodeRole;
+use crate::names::{BrokerKind, TopicRole};
 use crate::run::context::UnitContext;
 use crate::run::node::Node;
 use crate::spec::admin::AdminAction;
@@ -33,14 +35,26 @@ impl ActiveStep {
             StepKind::LeaderLoss => Some(self.wait_for_replication(0).await?),
             _ => None,
         };
-        let index = leader.unwrap_or(self.step.event as usize % nodes.len());
+        let brokers = self.context.unit.server.nodes as usize;
+        let index = leader.unwrap_or(self.step.event as usize % brokers);
         let proof = self.restart(&nodes[index], leader).await?;
-        if nodes.len() > 1 {
+        if brokers > 1 && self.context.unit.broker == BrokerKind::Kafka {
             // The next fault must not take the last copy of a message.
             self.wait_for_replication(index + 1).await?;
         }
         self.reconnect().await?;
         Ok(proof)
+    }
+
+    pub async fn lose_node(&self, cluster: &dyn Cluster, role: NodeRole) -> Healing {
+        let injection = self.injection();
+        let loss = NodeLoss { injection, cluster, role, count: 1, how: self.step.down() };
+        let active = async {
+            self.release_frame();
+            self.stay_active().await;
+        };
+        loss.inject(active).await?;
+        cluster.await_recovery(&self.context.names.source).await
     }
 
     /// Waits until the runner's own clients have reconnected. If the workload drained during the
@@ -61,7 +75,10 @@ impl ActiveStep {
 
     /// `old_leader` is the node's index, if it stays down until another one leads.
     async fn restart(&self, node: &Node, old_leader: Option<usize>) -> Healing {
-        let outage = Outage::begin(self.injection(), node, self.step.down()).await?;
+        let Some(how) = self.step.down().shutdown() else {
+            return self.record_not_injected("only a node of a Pulsar cluster can be isolated");
+        };
+        let outage = Outage::begin(self.injection(), node, how).await?;
         self.release_frame();
         let response = outage.probe_during(self.stay_active().map(drop)).await;
         if let Some(old) = old_leader {
@@ -136,12 +153,24 @@ impl ActiveStep {
     }
 
     pub async fn unload(&self) -> Healing {
-        let action = AdminAction::UnloadAndTrim;
+        self.administer(AdminAction::UnloadAndTrim).await;
+        Ok(String::from("the broker reloads the topic on demand"))
+    }
+
+    pub async fn move_topic(&self) -> Healing {
+        self.administer(AdminAction::MoveTopic).await;
+        self.release_frame();
+        self.stay_active().await;
+        self.administer(AdminAction::MoveTopicBack).await;
+        self.reconnect().await.map(|()| String::from("a broker serves the topic"))
+    }
+
+    /// An action that fails leaves its step unconfirmed, and the schedule goes on.
+    async fn administer(&self, action: AdminAction) {
         if let Err(error) = admin::inject(self.injection(), action, TopicRole::Source).await {
             let label = admin::label(action, TopicRole::Source);
             self.injection().record_action(&label, Err(error.to_string()));
         }
-        Ok(String::from("the broker reloads the topic on demand"))
     }
 }
 

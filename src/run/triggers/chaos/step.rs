@@ -83,6 +83,11 @@ impl ActiveStep {
         if self.step.at == Some(StepFrame::AfterAck) && self.wait_for_proxy().await != Some(1) {
             return self.record_not_injected("the connection closed before the ACK was forwarded");
         }
+        if let Some((cluster, role)) =
+            self.context.server.cluster().zip(self.step.fault.lost_role())
+        {
+            return self.lose_node(cluster, role).await;
+        }
         let target = || process.ok_or_else(|| EnvError::new(&self.id, "no target process"));
         match self.step.fault {
             StepKind::Kill | StepKind::Terminate | StepKind::ScaleDown => {
@@ -98,6 +103,7 @@ impl ActiveStep {
             StepKind::BrokerRestart | StepKind::LeaderLoss => self.restart_broker().await,
             StepKind::DatabaseRestart => self.restart_database().await,
             StepKind::Unload => self.unload().await,
+            StepKind::MoveTopic => self.move_topic().await,
             StepKind::Http => self.disrupt_call().await,
             StepKind::Partition => self.partition().await,
             // Every other kind is an action of the proxy on a request.

@@ -7,6 +7,7 @@ use crate::spec::chaos::{
 };
 use crate::spec::cut::NetworkFault;
 use crate::spec::duration::DurationSpec;
+use crate::spec::restart::general::Takedown;
 use crate::suite::model::{SubscriptionType, Topology, WorkerSpec};
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
@@ -117,7 +118,10 @@ fn validate_supported(
     };
     let fix = match kind {
         StepKind::LeaderLoss | StepKind::Partition => {
-            "use Kafka with `nodes: 3` in `topology` (`chaos --nodes 3`)"
+            "set `nodes: 3` in `topology` (`chaos --nodes 3`)"
+        }
+        _ if kind.needs_pulsar_cluster() => {
+            "use only Pulsar, with `nodes: 3` in `topology` (`chaos --nodes 3`)"
         }
         StepKind::Stall | StepKind::ScaleDown => "set `count: 2` (`chaos --consumers 2`)",
         StepKind::Unload => "use only Pulsar",
@@ -186,6 +190,14 @@ fn validate_step_values(validator: &mut Validator, route: &YamlPath, step: &Step
     {
         let message = "`lasts` must be greater than zero";
         validator.report(Rule::OutOfBounds, &route.key("lasts"), message);
+    }
+    if step.down == Some(Takedown::Isolated) {
+        if step.fault.lost_role().is_some() {
+            validator.require_pulsar_cluster(&route.key("down"), "`down: isolated`");
+        } else {
+            let message = "`isolated` requires `leader_loss`, `bookie_loss` or `zookeeper_loss`";
+            validator.report(Rule::OutOfBounds, &route.key("down"), message);
+        }
     }
     if let Some(NetworkFault::Slow(limit)) = step.cut
         && (limit.bytes_per_s == 0 || limit.piece_bytes == 0)

@@ -14,7 +14,8 @@ use crate::spec::cut::{Bandwidth, CutSpec, CutTrigger, NetworkFault};
 use crate::spec::duration::DurationSpec;
 use crate::spec::freeze::FreezeSpec;
 use crate::spec::kill::AfterKill;
-use crate::spec::restart::{RestartSpec, ShutdownMode};
+use crate::spec::restart::ShutdownMode;
+use crate::spec::restart::general::{Restart, RestartTarget, Takedown};
 use crate::spec::stall::StallSpec;
 use crate::spec::swap::{SwapSpec, UpgradeSide};
 use crate::spec::withhold::{WithheldResource, WithholdSpec};
@@ -43,7 +44,8 @@ pub(super) fn validate(validator: &mut Validator) {
             }
             FaultSpec::Barrier(spec) => validate_barrier(validator, &route, spec),
             FaultSpec::Withhold(spec) => validate_withhold(validator, &route, spec),
-            FaultSpec::Restart(spec) => validate_restart(validator, &route, spec),
+            FaultSpec::Restart(spec) => validate_restart(validator, &route, &spec.into()),
+            FaultSpec::ClusterRestart(spec) => validate_restart(validator, &route, spec),
             FaultSpec::Swap(spec) => validate_swap(validator, &route, spec),
             FaultSpec::Cut(spec) => validate_cut(validator, &route, spec),
             FaultSpec::Frame(spec) => validate_frame(validator, &route, spec, validator.brokers()),
@@ -199,13 +201,13 @@ fn require_nonzero_time(
     }
 }
 
-fn validate_restart(validator: &mut Validator, route: &YamlPath, spec: &RestartSpec) {
+fn validate_restart(validator: &mut Validator, route: &YamlPath, spec: &Restart) {
     validator.require_phase(&route.key("in_phase"), &spec.in_phase);
     if let Some(trigger) = &spec.at {
         validate_downtime_frame(
             validator,
             &route.key("at"),
-            spec.target,
+            spec.target.server(),
             &trigger.as_sever_fault(&spec.id),
         );
         if spec.alone_for.is_some() {
@@ -216,12 +218,55 @@ fn validate_restart(validator: &mut Validator, route: &YamlPath, spec: &RestartS
     }
     require_nonzero_time(validator, route, "down_for", spec.down_for);
     let is_single_node =
-        spec.target.matches(ServerKind::Postgres) || validator.scenario.topology.nodes == 1;
+        spec.target == RestartTarget::Database || validator.scenario.topology.nodes == 1;
     if spec.alone_for.is_some() && is_single_node {
         let target = serialized_name(&spec.target);
         let message = format!("`alone_for` requires more than one {target} node");
         let help = "add `nodes: 3` to the topology, or remove `alone_for`";
         validator.report_with_help(Rule::NobodyLeft, &route.key("alone_for"), message, help);
+    } else if spec.alone_for.is_some() && validator.runs_on(BrokerKind::Pulsar) {
+        let message = "`alone_for` freezes followers, which a Pulsar broker does not have";
+        let help = "remove `alone_for`, or use `brokers: [kafka]`";
+        validator.report_with_help(Rule::BrokerCannot, &route.key("alone_for"), message, help);
+    }
+    validate_restarted_nodes(validator, route, spec);
+}
+
+/// Only a Pulsar cluster has several roles, and can lose or isolate several nodes at once.
+fn validate_restarted_nodes(validator: &mut Validator, route: &YamlPath, spec: &Restart) {
+    let (key, written) = match (spec.target, spec.how, spec.count) {
+        (RestartTarget::Bookie | RestartTarget::Zookeeper, ..) => {
+            ("target", format!("`target: {}`", serialized_name(&spec.target)))
+        }
+        (_, Takedown::Isolated, _) => ("how", String::from("`how: isolated`")),
+        (_, _, Some(_)) => ("count", String::from("`count`")),
+        _ => return,
+    };
+    let Some(role) = spec.target.node_role() else {
+        let message = format!("{written} does not apply to the database");
+        let help = "use it only with a node of a Pulsar cluster";
+        return validator.report_with_help(Rule::OutOfBounds, &route.key(key), message, help);
+    };
+    if validator.require_pulsar_cluster(&route.key(key), &written)
+        && let Some(count) = spec.count
+    {
+        let max = role.count(validator.scenario.topology.nodes).into();
+        let help = "the cluster has no more nodes of this kind";
+        let bounds = Bounds { label: "count", min: 1, max, help };
+        bounds.enforce(validator, &route.key("count"), count.into());
+    }
+}
+
+impl Validator<'_> {
+    /// Reports a problem, and returns false, unless the scenario runs only on a Pulsar cluster.
+    pub(super) fn require_pulsar_cluster(&mut self, route: &YamlPath, written: &str) -> bool {
+        let is_cluster = self.scenario.topology.nodes > 1 && !self.runs_on(BrokerKind::Kafka);
+        if !is_cluster {
+            let message = format!("{written} requires a Pulsar cluster");
+            let help = "use `brokers: [pulsar]`, and `nodes: 3` in `topology`";
+            self.report_with_help(Rule::BrokerCannot, route, message, help);
+        }
+        is_cluster
     }
 }
 
@@ -280,6 +325,11 @@ fn validate_admin(validator: &mut Validator, route: &YamlPath, spec: &AdminSpec)
         AdminAction::TerminateTopic => Some((BrokerKind::Kafka, "Kafka cannot terminate a topic")),
         AdminAction::AddPartition if partitions == 1 => {
             Some((BrokerKind::Pulsar, "Pulsar cannot add a partition to a non-partitioned topic"))
+        }
+        AdminAction::MoveTopic | AdminAction::MoveTopicBack => {
+            let written = format!("`{}`", serialized_name(&spec.action));
+            validator.require_pulsar_cluster(&route.key("action"), &written);
+            None
         }
         AdminAction::Compact
         | AdminAction::AddPartition

@@ -33,6 +33,12 @@ pub(super) fn validate(validator: &mut Validator, script: &Script) {
     let route = validator.route_to("workload").key("script");
     reject_unused_keys(validator, script);
     workers::validate_topology(validator);
+    if validator.scenario.topology.nodes > 1 && validator.runs_on(BrokerKind::Pulsar) {
+        let message = "`nodes` must be 1 for a script on Pulsar";
+        let help = "remove `nodes`, or use `brokers: [kafka]`";
+        let nodes = validator.route_to("topology").key("nodes");
+        validator.report_with_help(Rule::BrokerCannot, &nodes, message, help);
+    }
     if script.steps.len() > MAX_STEPS {
         let message = format!("too many steps: {} (limit {MAX_STEPS})", script.steps.len());
         let help = "split the script into several scenarios";

@@ -37,10 +37,6 @@ pub(super) fn validate(validator: &mut Validator) {
 pub(super) fn validate_topology(validator: &mut Validator) {
     let topology = &validator.scenario.topology;
     let route = validator.route_to("topology");
-    if topology.nodes > 1 && validator.runs_on(BrokerKind::Pulsar) {
-        let message = "`nodes` must be 1 for Pulsar, which runs standalone";
-        validator.report(Rule::BrokerCannot, &route.key("nodes"), message);
-    }
     if let Some(provider) = &topology.provider {
         for (key, selection) in [("silent", &provider.silent), ("late", &provider.late)] {
             if let Some(selection) = selection {

@@ -77,7 +77,7 @@ impl Listeners {
             Replacement::Database => (ServerRole::Database, &context.database),
             Replacement::Endpoint(name) => return self.serve_endpoint(name, incoming, anchor),
         };
-        self.serve_proxy(role, &server.first_node().link, incoming, anchor);
+        self.serve_proxy(role, server.entry_proxy(), incoming, anchor);
     }
 
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {

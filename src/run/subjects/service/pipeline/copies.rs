@@ -94,7 +94,11 @@ async fn copy(
             kafka::copies::publish(&context.kafka_observer_url(), &names.source, &messages).await?;
         }
         BrokerKind::Pulsar => {
-            let port = context.server.first_node().link.port();
+            let node = context.server.first_node();
+            let port = match node.pulsar_cluster() {
+                Some((cluster, _)) => cluster.owner_port(&names.source).await?,
+                None => node.link.port(),
+            };
             pulsar::copies::publish(port, &names.source, &messages).await?;
         }
     }

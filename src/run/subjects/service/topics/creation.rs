@@ -182,8 +182,7 @@ pub(super) async fn ensure_match(context: &UnitContext, regex: &str) -> Result<(
 }
 
 fn pulsar_admin(context: &UnitContext) -> Result<PulsarObserver, EnvError> {
-    let url = format!("http://127.0.0.1:{}", context.server.first_node().observer_port());
-    PulsarObserver::new(&url).map_err(|error| EnvError::new("observer", error))
+    context.server.first_node().pulsar_admin()
 }
 
 /// Creates a Pulsar namespace and its tenant. `creates_topics` is whether it does so on first use.

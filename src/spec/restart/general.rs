@@ -1,0 +1,138 @@
+//! The `restart` fault with every value that a suite can write. The released [`RestartSpec`] cannot
+//! name a bookie or ZooKeeper, so validation, the injector and the receipt work with this form.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{RestartSpec, ShutdownMode};
+use crate::names::ID_PATTERN;
+use crate::names::pulsar_node::NodeRole;
+use crate::spec::cut::ServerRole;
+use crate::spec::descriptor::Descriptor;
+use crate::spec::duration::DurationSpec;
+use crate::spec::frame::FrameTrigger;
+
+/// Restarts a server with its data intact. No other unit uses the server meanwhile.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename = "RestartSpec")]
+pub struct Restart {
+    /// Fault id, unique within the scenario.
+    #[schemars(regex(pattern = ID_PATTERN))]
+    pub(crate) id: String,
+    /// The server to restart.
+    pub(crate) target: RestartTarget,
+    /// Pulsar clusters only: how many brokers or bookies go down together. Default: 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 5))]
+    pub(crate) count: Option<u32>,
+    /// How the server is taken down.
+    pub(crate) how: Takedown,
+    /// The fault is injected midway through this phase. Several faults in one phase run in
+    /// sequence.
+    #[schemars(regex(pattern = ID_PATTERN))]
+    pub(crate) in_phase: String,
+    /// Trigger on this frame instead, in `in_phase` or later. The proxy holds the frame until the
+    /// server is down, then discards it and closes the connection.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) at: Option<FrameTrigger>,
+    /// Time until the server is started again. A broker or bookie of a Pulsar cluster also stays
+    /// down until the cluster has dropped it.
+    pub(crate) down_for: DurationSpec,
+    /// Kafka clusters only: how long the leader of all topics runs alone before it goes down. Its
+    /// followers are paused from the start of the phase until then, and replicate nothing. The
+    /// leader goes down earlier if it has acknowledged every event.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) alone_for: Option<DurationSpec>,
+}
+
+impl Restart {
+    pub(in crate::spec) fn describe(&self) -> Descriptor<'_> {
+        super::describe(&self.id, self.target.server(), &self.in_phase, self.at.as_ref())
+    }
+
+    /// The same fault as the released type, unless it has a value that only a Pulsar cluster takes.
+    pub(crate) fn to_released(&self) -> Option<RestartSpec> {
+        let is_plain = matches!(self.target, RestartTarget::Broker | RestartTarget::Database);
+        let how = self.how.shutdown().filter(|_| is_plain && self.count.is_none())?;
+        let Self { id, target, in_phase, at, down_for, alone_for, .. } = self.clone();
+        Some(RestartSpec { id, target: target.server(), how, in_phase, at, down_for, alone_for })
+    }
+}
+
+impl From<&RestartSpec> for Restart {
+    fn from(released: &RestartSpec) -> Self {
+        let RestartSpec { id, target, how, in_phase, at, down_for, alone_for } = released.clone();
+        let target = match target {
+            ServerRole::Broker => RestartTarget::Broker,
+            ServerRole::Database => RestartTarget::Database,
+        };
+        Self { id, target, count: None, how: how.into(), in_phase, at, down_for, alone_for }
+    }
+}
+
+/// The server that a `restart` takes down.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum RestartTarget {
+    /// The broker of the scenario. In a cluster, the one that leads or owns the source topic.
+    Broker,
+    /// The database that the workers write to.
+    Database,
+    /// Pulsar clusters only: a bookie of the newest ledger that has messages of the source topic.
+    Bookie,
+    /// Pulsar clusters only: the ZooKeeper server.
+    Zookeeper,
+}
+
+impl RestartTarget {
+    /// The server that it is, or is a part of.
+    pub(crate) fn server(self) -> ServerRole {
+        if self == Self::Database { ServerRole::Database } else { ServerRole::Broker }
+    }
+
+    /// Its role if the broker is a Pulsar cluster.
+    pub(crate) fn node_role(self) -> Option<NodeRole> {
+        match self {
+            Self::Broker => Some(NodeRole::Broker),
+            Self::Bookie => Some(NodeRole::Bookie),
+            Self::Zookeeper => Some(NodeRole::ZooKeeper),
+            Self::Database => None,
+        }
+    }
+}
+
+/// How a server becomes unavailable.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Takedown {
+    /// Shut down gracefully.
+    Stopped,
+    /// Kill with SIGKILL.
+    Killed,
+    /// Pause with all connections left open.
+    Paused,
+    /// Pulsar clusters only: cut off from the other nodes. Clients can still reach a broker.
+    Isolated,
+}
+
+impl Takedown {
+    /// What happens to the server's container. `None` if it keeps running.
+    pub(crate) fn shutdown(self) -> Option<ShutdownMode> {
+        match self {
+            Self::Stopped => Some(ShutdownMode::Stopped),
+            Self::Killed => Some(ShutdownMode::Killed),
+            Self::Paused => Some(ShutdownMode::Paused),
+            Self::Isolated => None,
+        }
+    }
+}
+
+impl From<ShutdownMode> for Takedown {
+    fn from(mode: ShutdownMode) -> Self {
+        match mode {
+            ShutdownMode::Stopped => Self::Stopped,
+            ShutdownMode::Killed => Self::Killed,
+            ShutdownMode::Paused => Self::Paused,
+        }
+    }
+}
