@@ -16,3 +16,7 @@ sets:
     pulsar: 4.0.7
     kafka: 4.1.2
     postgres: 15
+  next:
+    pulsar: 5.0.2
+    kafka: 4.4.0
+    postgres: 19

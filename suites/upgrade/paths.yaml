@@ -4,6 +4,10 @@
 kind: pins
 paths:
   - {server: pulsar, from: 4.0.7, to: 4.2.4}
+  # A standalone 5.0 writes RocksDB files that 4.x cannot open (docs/findings.md). With ZooKeeper,
+  # the rollback works, so `back` does not apply to those scenarios.
+  - {server: pulsar, from: 4.0.7, to: 5.0.2, back: refuses}
+  - {server: pulsar, from: 4.2.4, to: 5.0.2, back: refuses}
   - {server: kafka, from: 4.1.2, to: 4.3.1}
   - {server: kafka, from: 4.1.2, to: 4.4.0}
   - {server: postgres, from: 15, to: 17}
@@ -11,6 +15,7 @@ client_paths:
   - {library: pulsar, from: 6.9.0, to: 6.9.1}
   - {library: rdkafka, from: 0.38.0, to: 0.39.0}
   - {library: pulsar-client-java, from: 4.0.13, to: 4.2.4}
+  - {library: pulsar-client-java, from: 4.2.4, to: 5.0.2}
   - {library: kafka-clients, from: 4.1.2, to: 4.3.1}
   - {library: pulsar-client-python, from: 3.8.0, to: 3.13.0}
   - {library: confluent-kafka, from: 2.12.2, to: 2.16.1}

@@ -41,16 +41,16 @@ scenarios:
         <<: *inbox-consumer
         handler: [{of: poison, does: fail}]
         dead_letter: *letters
-    phases:
+    phases: &phases
       - {name: publish, start: [producer], until: {exited: producer}}
       - {name: half, start: [first], until: {exited: first}}
       - {name: upgrade, until: {exited: producer}}
       - {name: rollback, until: {exited: producer}}
       - {name: rest, start: [second], until: drained}
-    faults:
+    faults: &faults
       - swap: &up {id: up, target: broker, to: new, how: stopped, in_phase: upgrade, down_for: 1 s}
       - swap: {<<: *up, id: back, to: old, in_phase: rollback}
-    checks:
+    checks: &checks
       - takes_over: {}
       - survives: {during: up}
       - survives: {during: back}
@@ -68,6 +68,26 @@ scenarios:
             second: {pattern: announce-without-effect}
         caught_by: effects
         strikes: healthy
+
+  - id: standalone-with-zookeeper
+    title: A standalone Pulsar with ZooKeeper keeps its backlog and DLQ through a rollback
+    about: >
+      As in `what-waits`, but the server keeps its metadata in an embedded ZooKeeper instead of
+      RocksDB. The old version must take the data back, also on a path where it refuses RocksDB files.
+    clauses: [ACK-3, DLQ-1, VER-1]
+    level: extended
+    brokers: [pulsar]
+    topology:
+      <<: *with-letters
+      settings: {pulsar: {messageTTL: 86400}}
+      server: {pulsar: {standalone.metadataStore: zookeeper}}
+    workload: *workload
+    workers: *workers
+    phases: *phases
+    faults: *faults
+    checks: *checks
+    limits: *limits
+    controls: *controls
 
   - id: what-waits-in-one-version
     title: Backlog and DLQ survive a same-version restart

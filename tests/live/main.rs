@@ -10,6 +10,7 @@ mod engine;
 
 mod adapters;
 mod clients;
+mod cluster;
 mod compose;
 mod consumers;
 mod coverage;

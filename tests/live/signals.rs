@@ -55,7 +55,7 @@ pub(super) fn send_signal(child: &Child, signal: Signal) {
 
 /// Polls until the condition is true, and fails the test at the deadline. It sleeps between polls
 /// to leave the CPU to the processes under test.
-fn eventually(description: &str, condition: impl Fn() -> bool) {
+pub(super) fn eventually(description: &str, condition: impl Fn() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(120);
     let interval = Duration::from_millis(5);
     let polling = wait::until(description, deadline, interval, || async {
