@@ -65,6 +65,9 @@ pub(crate) fn applicable_rules(
         if revision < 5 {
             rules.extend(corrected_in_revision_5(unit, source));
         }
+        if revision < 7 && may_have_excused_a_stall(unit, source) {
+            rules.insert("an event without an ACK has not been refused");
+        }
         if revision < 4 && !matches!(unit.kind, UnitKind::Control(_)) {
             rules.extend(client_rule_of_revision_4(unit, source));
         }
@@ -76,6 +79,16 @@ pub(crate) fn applicable_rules(
 fn deciding_unit_ids(plan: &Plan, cell: &Cell) -> BTreeSet<String> {
     let is_trial = |other: &&Cell| other.trial() != Trial::New && other.name() == cell.name();
     plan.cells.iter().filter(is_trial).chain([cell]).flat_map(Cell::unit_ids).collect()
+}
+
+fn may_have_excused_a_stall(unit: &Unit, source: HistorySource<'_>) -> bool {
+    let Some(spec) = unit.state_check() else { return false };
+    if !spec.witness || spec.may_stop != Some(Risk::BadField) {
+        return false;
+    }
+    let Some(Ok(history)) = source.load_whole(&unit.id) else { return false };
+    let is_stall = |event: &Event| matches!(event, Event::Decided(Decision::Stalled(_)));
+    history.global_events().any(|event| is_timeout(event) || is_stall(event))
 }
 
 fn corrected_in_revision_6(unit: &Unit, source: HistorySource<'_>) -> Vec<&'static str> {

@@ -264,13 +264,14 @@ impl BadMessage {
             && !Sharing::of(spec, [first, second]).is_empty()
     }
 
-    /// A refusal does not give an event the amount of another, repeat it, or leave no effect.
+    /// A refusal does not give an event the amount of another, repeat it, or leave no effect. It
+    /// also ends with an ACK: an event that waits behind a stuck batch has not been refused.
     fn is_beyond_refusal(&self, Difference { events, change, .. }: &Difference) -> bool {
         let is_own_value = matches!(change, RowChange::Value { owners, .. } if owners.len() == 1);
         let mut affected = events.lost.iter().chain(&events.off_by_amount);
         is_own_value && events.off_by_amount.is_empty()
             || !events.duplicated.is_empty()
-            || affected.any(|event| self.dropped.contains(event))
+            || affected.any(|id| self.dropped.contains(id) || self.unacknowledged.contains(id))
     }
 
     /// A service may accept a message with one bad field, which then changes totals and sequences.
