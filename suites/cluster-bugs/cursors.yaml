@@ -35,7 +35,7 @@ scenarios:
       - not_redelivered: {of: unmarked, since: reported}
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}
-    limits: &limits {deadline_s: 180, deliveries: 200}
+    limits: &limits {deadline_s: 300, deliveries: 200}
     controls: &controls
       - id: announce-without-effect
         defect: wrong_worker

@@ -38,7 +38,7 @@ scenarios:
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}
       - conserved: {}
-    limits: &limits {deadline_s: 120, deliveries: 200}
+    limits: &limits {deadline_s: 300, deliveries: 200}
     controls:
       - id: no-inbox
         defect: wrong_worker

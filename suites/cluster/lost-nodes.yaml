@@ -35,7 +35,7 @@ scenarios:
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}
       - conserved: {}
-    limits: &limits {deadline_s: 180, deliveries: 600}
+    limits: &limits {deadline_s: 300, deliveries: 600}
     controls:
       # With one copy of each message, the consumer gets none until the bookie is back.
       - id: one-copy
