@@ -10,10 +10,13 @@ use crate::brokers::pulsar::admin::{AdminClient, AdminResponse, broker_error, re
 use crate::brokers::pulsar::container::ADMIN_PORT;
 use crate::brokers::pulsar::topic::{Topic, topic_path};
 use crate::brokers::{AdminOutcome, BrokerError};
+use crate::checks::format_count;
 use crate::names::pulsar_node::{NodeRole, PulsarNode};
 use crate::wait::{self, PollOutcome};
 
 const MOVE_TIMEOUT: Duration = Duration::from_secs(30);
+/// The destination of an unload is a hint, which the load manager sometimes misses under traffic.
+const MOVE_ATTEMPTS: u64 = 5;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Deserialize)]
@@ -123,18 +126,22 @@ impl Topic<'_> {
         let path: Vec<&str> = bundle_path.chain([bundle.trim_matches('"'), "unload"]).collect();
         let broker_id = format!("{}:{ADMIN_PORT}", entry.host);
         let query = [("destinationBroker", broker_id.as_str())];
-        let response =
-            read_response(self.admin.send(Method::PUT, &path, &query, None).await?).await?;
-        if !response.is_success() {
-            return Ok(response.outcome("unload the bundle"));
+        let mut after = before;
+        for attempt in 1..=MOVE_ATTEMPTS {
+            let response = self.admin.send(Method::PUT, &path, &query, None).await?;
+            let response = read_response(response).await?;
+            if !response.is_success() {
+                return Ok(response.outcome("unload the bundle"));
+            }
+            after = self.wait_for_owner(directory).await?;
+            if after == *destination {
+                let unloads = format_count(attempt, "unload");
+                let text = format!("{} moved from {before} to {after} in {unloads}", self.name);
+                return Ok(AdminOutcome { text, holds: true });
+            }
         }
-        let after = self.wait_for_owner(directory).await?;
-        let holds = after == *destination;
-        let text = match holds {
-            true => format!("{} moved from {before} to {after}", self.name),
-            false => format!("{after} owns {} after its move to {destination}", self.name),
-        };
-        Ok(AdminOutcome { text, holds })
+        let text = format!("{after} owns {} after its move to {destination}", self.name);
+        Ok(AdminOutcome { text, holds: false })
     }
 
     /// Waits until a broker has loaded the topic, and returns that broker.
