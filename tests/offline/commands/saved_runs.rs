@@ -275,6 +275,16 @@ fn a_saved_race_verifies_and_finds_its_witness_runs() {
 }
 
 #[test]
+fn a_saved_run_on_a_pulsar_cluster_verifies_and_keeps_its_receipts() {
+    let saved = SavedRuns::from_archives(&["revision-7"]);
+    let dir = saved.path("cluster/out");
+    run(&["verify", &dir]).expect_exit_code(0);
+    let judged = run(&["judge", &dir]);
+    assert_stdout(&judged, 0, "8 faults confirmed");
+    assert_stdout(&judged, 0, "not confirmed: chaos/move_topic-5");
+}
+
+#[test]
 fn saved_serial_runs_verify_and_keep_their_verdicts() {
     let saved = SavedRuns::from_archives(&["revision-5"]);
     for (name, code, text) in [
