@@ -54,7 +54,7 @@ pub(super) fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan
     };
     let mut builder = PlanBuilder { plan, unit_ids: BTreeSet::new(), problems: Vec::new() };
     for candidate in selected {
-        builder.add_cell(candidate, request, &images);
+        builder.add_cell(candidate, request, images);
     }
     if !builder.problems.is_empty() {
         return Err(builder.problems);
