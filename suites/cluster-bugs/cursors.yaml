@@ -57,7 +57,7 @@ scenarios:
   - id: acks-without-bookies
     title: A broker that cannot store an ACK does not confirm it
     about: >
-      The broker is set to store each ACK. Two of three bookies stop while the consumer handles its
+      The broker is set to store each ACK. Two of three bookies crash while the consumer handles its
       third event, and the broker is killed after they return. No event whose ACK it confirmed may be
       redelivered.
     clauses: [ACK-1, ACK-6]
@@ -82,8 +82,15 @@ scenarios:
       - {name: rest, start: [second], until: drained}
     faults:
       - stall: {id: third, when: {worker: first, point: received, event: {ordinal: 3}}, until: {after_ms: 6000}}
-      - restart: {id: bookies, target: bookie, count: 2, how: stopped, in_phase: outage, down_for: 12 s}
+      - restart: {id: bookies, target: bookie, count: 2, how: killed, in_phase: outage, down_for: 12 s}
       - restart: {id: owner, target: broker, how: killed, in_phase: failover, down_for: 1 s}
     checks: *checks
     limits: *limits
     controls: *controls
+    known:
+      - check: not_redelivered
+        for: {server: pulsar, versions: "<5.0"}
+        reason: a broker sends the receipt of an ACK without waiting for the store
+        url: https://github.com/apache/pulsar/pull/25528
+        expires: 2027-06-30
+        occurs: sometimes
