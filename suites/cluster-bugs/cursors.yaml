@@ -18,10 +18,10 @@ scenarios:
       <<: *cluster
       # The default from 4.1.
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true}}
-    workload: &workload {events: 10, keys: 1, payload_bytes: 64, marked: [6, 7, 8, 9, 10]}
+    workload: {events: 10, keys: 1, payload_bytes: 64, marked: [6, 7, 8, 9, 10]}
     workers:
       producer: {role: producer, options: {pulsar: {batch_size: 10, batch_timeout_ms: 3000}}}
-      first: &acknowledges-half
+      first:
         <<: *inbox-consumer
         handler: [{of: {events: [10]}, does: crash}, {of: marked, does: forget_ack}]
       second: *inbox-consumer
@@ -57,9 +57,8 @@ scenarios:
   - id: acks-without-bookies
     title: A broker that cannot store an ACK does not confirm it
     about: >
-      The broker is set to store each ACK. Two of three bookies crash while the consumer handles its
-      third event, and the broker is killed after they return. No event whose ACK it confirmed may be
-      redelivered.
+      The broker is set to store each ACK. Two of three bookies crash halfway through the events, and
+      the broker is killed after they return. No event whose ACK it confirmed may be redelivered.
     clauses: [ACK-1, ACK-6]
     level: extended
     brokers: [pulsar]
@@ -69,19 +68,19 @@ scenarios:
       settings: {pulsar: {persistence: *every-ack-stored}}
       # A periodic flush would store the ACKs later.
       server: {pulsar: {managedLedgerCursorPositionFlushSeconds: 3600}}
-    workload: *workload
+    workload: {events: 20, keys: 1, payload_bytes: 64, marked: [20]}
     workers:
       producer: {role: producer}
-      first: *acknowledges-half
+      first:
+        <<: *inbox-consumer
+        handler: [{of: marked, does: crash}, {of: unmarked, does: {slow: 700 ms}}]
       second: *inbox-consumer
     phases:
       - {name: publish, start: [producer], until: {exited: producer}}
-      - {name: receive, start: [first], until: {triggered: third}}
-      - {name: outage, until: {exited: first}}
+      - {name: outage, start: [first], until: {exited: first}}
       - {name: failover, until: {exited: producer}}
       - {name: rest, start: [second], until: drained}
     faults:
-      - stall: {id: third, when: {worker: first, point: received, event: {ordinal: 3}}, until: {after_ms: 6000}}
       - restart: {id: bookies, target: bookie, count: 2, how: killed, in_phase: outage, down_for: 12 s}
       - restart: {id: owner, target: broker, how: killed, in_phase: failover, down_for: 1 s}
     checks: *checks
