@@ -44,7 +44,7 @@ scenarios:
       - {name: upgrade, start: [consumer, producer], until: {exited: producer}}
       - {name: rollback, start: [later], until: drained}
     faults:
-      - swap:
+      - swap: &up-under-traffic
           id: up
           target: broker
           to: new
@@ -52,7 +52,7 @@ scenarios:
           in_phase: upgrade
           at: {worker: producer, frame: {pulsar: Send}, which: {nth: 3}}
           down_for: 1 s
-      - swap:
+      - swap: &back-under-traffic
           id: back
           target: broker
           to: old
@@ -174,33 +174,51 @@ scenarios:
   - id: cluster-deduplication
     title: Producer deduplication survives a cluster's upgrade and rollback
     about: >
-      The proxy drops every acknowledgment of a publish. The producer therefore sends its message
-      again to each new owner of the topic, in both versions, and none of them stores a second copy.
+      Early in the upgrade and in the rollback, the proxy drops the acknowledgment of a publish. The
+      producer sends that message again to the topic's next owner, which must not store a second copy.
     clauses: [PRO-2, PRD-3, VER-1]
     level: extended
     brokers: [pulsar]
     needs: [idempotent_producer]
     topology:
       <<: *cluster
+      # With two brokers, the rollback always moves the topic from the new version to the old one.
+      nodes: 2
       settings: {pulsar: {deduplication: true}}
-    workload: {events: 1, keys: 1, payload_bytes: 256}
+    workload:
+      events: 60
+      keys: 5
+      payload_bytes: 256
+      marked: [
+        31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45,
+        46, 47, 48, 49, 50, 51, 52, 53, 54, 55, 56, 57, 58, 59, 60]
     workers:
       producer:
         role: producer
-        options: {pulsar: {producer_name: shop, operation_timeout_ms: 600000}}
+        publishes: unmarked
+        options: {pulsar: &slow-and-patient {producer_name: shop, operation_timeout_ms: 600000, publish_every_ms: 4000}}
+      later:
+        role: producer
+        publishes: marked
+        # Some clients count from zero again, so under the same name these would be duplicates.
+        options: {pulsar: {<<: *slow-and-patient, producer_name: market}}
       consumer: *inbox-consumer
+    # The consumer starts last, so that no restart causes a redelivery.
     phases:
-      - {name: publish, start: [consumer, producer], until: {triggered: unconfirmed}}
-      - {name: upgrade, until: {acknowledged: source}}
-      - {name: rollback, until: {acknowledged: source}}
+      - {name: upgrade, start: [producer], until: {exited: producer}}
+      - {name: rollback, start: [later], until: {exited: later}}
+      - {name: handle, start: [consumer], until: drained}
     faults:
-      - frame: {id: unconfirmed, worker: producer, frame: {pulsar: SendReceipt}, which: every, action: drop}
-      - swap: *up
-      - swap: {<<: *up, id: back, to: old, in_phase: rollback}
+      - frame: &drop {id: unconfirmed, worker: producer, frame: {pulsar: SendReceipt}, which: {nth: 3}, action: drop}
+      - frame: {<<: *drop, id: later-unconfirmed, worker: later}
+      - swap: *up-under-traffic
+      - swap: *back-under-traffic
     checks:
       - takes_over: {}
       - deliveries: {of: all, count: {exactly: 1}}
+      - confirmed: {of: all, count: {exactly: 1}}
       - effects: {of: all, count: {exactly: 1}}
+      - drained: {}
     limits: *limits
     controls:
       - id: without-deduplication
