@@ -29,7 +29,7 @@ mod exclusive {
         assert!(receipt.contains("took the topic over"), "{receipt}");
         let mut findings = cell["findings"].as_array().expect("findings").iter();
         let links_only = findings.find(|finding| finding["check"] == "links_only");
-        assert_eq!(links_only.expect("an always-on check")["result"], "holds");
+        assert_eq!(links_only.expect("an always-on check")["outcome"], "holds");
     }
 }
 
