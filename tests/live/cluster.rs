@@ -43,8 +43,9 @@ mod extended {
         let cell = output.expect_exit_code(3).cell("cluster/bookie-exits");
         let reason = cell["reason"].as_str().expect("a reason");
         assert!(reason.starts_with("bookie "), "{reason}");
-        assert!(reason.contains("NoSuchStorage"), "{reason}");
-        assert!(output.read_file("logs/pulsar-4.2.4-bookie-1.log").contains("Exception"));
+        assert!(reason.contains("exited with code 1; last log lines:"), "{reason}");
+        // A bookie prints its usage after the error, so only the saved log has the cause.
+        assert!(output.read_file("logs/pulsar-4.2.4-bookie-1.log").contains("NoSuchStorage"));
         expect_cleaned_up(&output);
     }
 
