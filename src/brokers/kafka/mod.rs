@@ -452,7 +452,12 @@ impl Broker for KafkaObserver {
         // hold up the requests of other units, which use the same connection.
         let groups_deleted =
             retry("delete groups", REQUEST_TIMEOUT, RequestFailure::is_transient, attempt).await;
-        self.delete_topics(&[&names.source, &names.dead_letter]).await?;
+        let topics = [names.source.as_str(), &names.dead_letter];
+        self.delete_topics(&topics).await?;
+        for topic in topics {
+            self.wait_for_topic(topic, "deletion", |state| matches!(state, TopicState::Absent))
+                .await?;
+        }
         groups_deleted
     }
 }
