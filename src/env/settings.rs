@@ -25,6 +25,8 @@ pub const REGISTRY: &str = "ACKPROOF_REGISTRY";
 pub(crate) const JUNIT_NAMES: &str = "ACKPROOF_JUNIT_NAMES";
 /// Variable with the directory for traffic captures. The proxy reads it; it is only validated here.
 const WIRE: &str = "ACKPROOF_WIRE";
+/// Variable that keeps the values of a service's rows readable in histories, if it is `1`.
+const READABLE_ROWS: &str = "ACKPROOF_READABLE_ROWS";
 
 /// The directory of the image recipes in a checkout.
 pub(crate) const RECIPES: &str = "ci/images";
@@ -91,6 +93,9 @@ impl ServerSettings {
                 .push(format!("{REGISTRY}={text:?}: expected a registry, such as 127.0.0.1:5000"));
         }
         problems.extend(parse_junit_names(value_of(JUNIT_NAMES)).err().map(|e| e.to_string()));
+        if let Some(text) = value_of(READABLE_ROWS).filter(|text| text != "0" && text != "1") {
+            problems.push(format!("{READABLE_ROWS}={text:?}: expected 0 or 1"));
+        }
         if !problems.is_empty() {
             return Err(problems);
         }
@@ -107,6 +112,11 @@ pub(crate) fn parse_junit_names(value: Option<String>) -> Result<TestNaming, Env
     };
     let invalid = |expected| EnvError::new(format!("{JUNIT_NAMES}={text:?}"), expected);
     text.parse::<TestNaming>().map_err(invalid)
+}
+
+/// Whether histories store the values of a service's rows instead of their digests.
+pub(crate) fn keeps_rows_readable() -> bool {
+    std::env::var_os(READABLE_ROWS).is_some_and(|value| value == "1")
 }
 
 /// The directory in a variable. It is made absolute, because child processes have other working
@@ -191,7 +201,8 @@ mod tests {
     fn all_invalid_variables_are_reported_together() {
         let problems =
             ServerSettings::read(|_| Some(String::from("no such"))).expect_err("unreadable");
-        let names = [MEMORY, DATA, BOOT_DEADLINE, PORTS, WIRE, ROOT, REGISTRY, JUNIT_NAMES];
+        let names =
+            [MEMORY, DATA, BOOT_DEADLINE, PORTS, WIRE, ROOT, REGISTRY, JUNIT_NAMES, READABLE_ROWS];
         for (name, problem) in names.iter().zip(&problems) {
             assert!(problem.starts_with(name), "{problem}");
         }

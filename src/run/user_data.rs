@@ -13,6 +13,7 @@ use crate::checks::state::batching::{Burst, snapshots};
 use crate::checks::state::disclosure::{self, Disclosure, Originals};
 use crate::checks::state::{StateSpec, footprints, recorded_tables, totals};
 use crate::effects::rows::add_window_clocks;
+use crate::env::settings::keeps_rows_readable;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::Table;
@@ -67,6 +68,10 @@ pub(super) fn conceal_tables(unit: &Unit, tables: &mut [Table]) -> Originals {
     }
     snapshots::sort_by_insertion(tables);
     totals::add_totals(tables);
+    if keeps_rows_readable() {
+        disclosure::redact(tables);
+        return Originals::new();
+    }
     disclosure::conceal(tables, ignore, *FIRST_USE_MS)
 }
 

@@ -55,6 +55,15 @@ pub(crate) fn conceal(tables: &mut [Table], ignore: &[String], now_ms: i64) -> O
     originals
 }
 
+/// Leaves the values of rows readable, as a finding would show them: without credentials.
+pub(crate) fn redact(tables: &mut [Table]) {
+    for row in tables.iter_mut().flat_map(Table::stored_rows_mut) {
+        for (column, value) in &mut row.values {
+            *value = show_column(column, value);
+        }
+    }
+}
+
 /// Puts the values that a unit's table discloses into that table, which is the first, and into its
 /// fault-free versions. All three change alike, so equal values stay equal.
 pub(super) fn restore(versions: &mut [Table; 3]) {
