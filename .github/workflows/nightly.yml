@@ -4,6 +4,10 @@ on:
   schedule:
     - cron: '17 2 * * *'
   workflow_dispatch:
+    inputs:
+      parts:
+        description: Names of parts of ci/extended, or --all. If empty, the default parts run
+        type: string
 
 permissions:
   contents: read
@@ -20,7 +24,14 @@ jobs:
         with:
           persist-credentials: false
       - id: list
-        run: echo "names=$(ci/extended --list | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
+        # A named shell has pipefail, so an unknown part fails this step.
+        shell: bash
+        env:
+          PARTS: ${{ inputs.parts }}
+        run: |
+          read -ra parts <<<"$PARTS"
+          names=$(ci/extended --list "${parts[@]}" | jq -Rnc '[inputs]')
+          echo "names=$names" >>"$GITHUB_OUTPUT"
 
   extended:
     needs: parts
