@@ -5,6 +5,7 @@ fixtures/testdata/recordings/README.md describes the notation. Exits with 1 and 
 
 import argparse
 import json
+import re
 import shlex
 import sys
 from dataclasses import dataclass, field
@@ -15,6 +16,10 @@ from typing import Any
 Json = dict[str, Any]
 
 ANY_OTHERS = "..."
+# In the reason of a cell, each question ends with this advice.
+QUESTION_MARK = "(if it is right, "
+# Only summary.md has the lines that answer the questions.
+SETTING_LINE = re.compile(r"`((?:ignore|allow-extra|dlq-table|settle): [^`]+)`")
 
 
 @dataclass
@@ -25,8 +30,14 @@ class Expectation:
     lost: set[str] = field(default_factory=set)
     duplicated: set[str] = field(default_factory=set)
     finding_parts: list[str] = field(default_factory=list)
+    reason_parts: list[str] = field(default_factory=list)
+    setting_parts: list[str] = field(default_factory=list)
     risks: set[str] = field(default_factory=set)
     diagnosis: dict[str, str] = field(default_factory=dict)
+
+
+def has_term(terms: list[str], key: str) -> bool:
+    return any(term.startswith(f"{key}=") for term in terms)
 
 
 def parse(line: str) -> Expectation:
@@ -35,8 +46,13 @@ def parse(line: str) -> Expectation:
             expected = Expectation(scenario, "pass")
         case [scenario, "fail", *terms] if terms:
             expected = Expectation(scenario, "fail", failed_checks={"state"})
+        case [scenario, "ask", *terms] if has_term(terms, "setting"):
+            expected = Expectation(scenario, "inconclusive", reason_parts=[QUESTION_MARK])
+        case [scenario, "inconclusive", *terms] if has_term(terms, "reason"):
+            expected = Expectation(scenario, "inconclusive")
         case _:
-            sys.exit(f"invalid line `{line}`: expected `SCENARIO pass` or `SCENARIO fail REASON`")
+            forms = "`pass`, `fail TERM`, `ask setting=TEXT` or `inconclusive reason=TEXT`"
+            sys.exit(f"invalid line `{line}`: expected a scenario, and then {forms}")
     for term in terms:
         match term.split("=", 1):
             case ["checks", names]:
@@ -47,13 +63,17 @@ def parse(line: str) -> Expectation:
                 expected.duplicated = set(events.split(","))
             case ["finding", text] if text:
                 expected.finding_parts.append(text)
+            case ["reason", text] if text:
+                expected.reason_parts.append(text)
+            case ["setting", text] if text:
+                expected.setting_parts.append(text)
             case ["risk", name]:
                 expected.risks.add(name)
             case [("service" | "cause") as key, name]:
                 expected.diagnosis[key] = name
             case _:
-                keys = "checks=, lost=, duplicated=, finding=, risk=, service= or cause="
-                sys.exit(f"invalid term `{term}`: expected {keys}")
+                keys = "checks, lost, duplicated, finding, reason, setting, risk, service or cause"
+                sys.exit(f"invalid term `{term}`: expected KEY=VALUE with the key {keys}")
     return expected
 
 
@@ -80,13 +100,16 @@ def verdict_mismatches(cell: Json, expected: Expectation) -> list[str]:
     for part in expected.finding_parts:
         if not any(part in observation for observation in observations):
             mismatches.append(f"no finding contains `{part}`: {observations}")
+    for part in expected.reason_parts:
+        if part not in cell["reason"]:
+            mismatches.append(f"the reason lacks `{part}`: {cell['reason']}")
     return mismatches
 
 
 def evidence_gaps(cell: Json, plan: Json) -> list[str]:
     """A cell can fail without its fault, and then says nothing about the scenario."""
-    # A failure without any fault ends the run before its control.
-    if cell["scenario"] == "try/fault-free" and cell["outcome"] == "fail":
+    # Fault-free runs that fail, or cannot be compared, end the run before its control.
+    if cell["scenario"] == "try/fault-free" and cell["outcome"] != "pass":
         return []
     subject_id = next(entry["subject"] for entry in plan["cells"] if entry["id"] == cell["id"])
     subject = next(unit for unit in plan["units"] if unit["id"] == subject_id)
@@ -96,7 +119,9 @@ def evidence_gaps(cell: Json, plan: Json) -> list[str]:
     if confirmed_faults != planned_faults:
         gaps.append(f"{confirmed_faults} of {planned_faults} faults are confirmed")
     controls = cell["controls"]
-    if not controls or not all(control["caught"] for control in controls):
+    are_caught = bool(controls) and all(control["caught"] for control in controls)
+    # The reason for an inconclusive cell can apply to its control too.
+    if not are_caught and cell["outcome"] != "inconclusive":
         gaps.append("a negative control is missing or was not caught")
     return gaps
 
@@ -125,9 +150,18 @@ def diagnosis_mismatches(expected: Expectation, findings: list[Json]) -> list[st
     return mismatches
 
 
+def setting_mismatches(expected: Expectation, out: Path) -> list[str]:
+    """The report has one set of lines for the questions of all its scenarios."""
+    if not expected.setting_parts:
+        return []
+    lines = SETTING_LINE.findall((out / "summary.md").read_text(encoding="utf-8"))
+    missing = [part for part in expected.setting_parts if not any(part in line for line in lines)]
+    return [f"{expected.scenario}: no setting contains `{part}`: {lines}" for part in missing]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("out", type=Path, help="the directory with report.json and plan.json")
+    parser.add_argument("out", type=Path, help="the directory with the reports and plan.json")
     parser.add_argument("--complete", action="store_true", help="require a line for every cell")
     arguments = parser.parse_args()
     report = json.loads((arguments.out / "report.json").read_bytes())
@@ -143,6 +177,7 @@ def main() -> None:
     risks = {risk["risk"] for risk in report.get("service", {}).get("risks", [])}
     for expected in expectations:
         problems.extend(diagnosis_mismatches(expected, findings))
+        problems.extend(setting_mismatches(expected, arguments.out))
         problems.extend(f"the risk {name} was not reported" for name in expected.risks - risks)
     if arguments.complete:
         listed = {expected.scenario for expected in expectations}

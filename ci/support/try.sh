@@ -10,6 +10,7 @@ checker=$(realpath "$(dirname "${BASH_SOURCE[0]}")/check_try.py")
 has_result() {
   local expectation=$1 folder code=0 expected_code=1
   [[ ! $expectation =~ ^([^ ]+ +)?pass( |$) ]] || expected_code=0
+  [[ ! $expectation =~ ^[^\ ]+\ +(ask|inconclusive)\  ]] || expected_code=3
   folder=$(mktemp -d -p "$work") || return
   "${@:2}" --dir "$folder/try" >"$folder/log" 2>&1 </dev/null || code=$?
   if [ "$code" != "$expected_code" ]; then
