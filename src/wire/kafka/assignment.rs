@@ -65,6 +65,10 @@ fn owned_at_join(api: Api, rest: &[u8], index: &EventIndex) -> Option<Partitions
         subscription.string()?; // topic
     }
     subscription.bytes()?; // user data
+    // kafka-go declares version 1, but rebalances eagerly and leaves out its owned partitions.
+    if subscription.rest.is_empty() {
+        return Some(Partitions::new());
+    }
     partitions(&mut subscription, index)
 }
 
@@ -166,7 +170,10 @@ mod tests {
             let subscription = ConsumerProtocolSubscription::default()
                 .with_topics(vec!["orders".into()])
                 .with_owned_partitions(if owned.is_empty() { Vec::new() } else { vec![topic] });
-            let metadata = with_version(&subscription, subscription_version);
+            self.join_with(version, with_version(&subscription, subscription_version));
+        }
+
+        fn join_with(&mut self, version: i16, metadata: Vec<u8>) {
             let assignor = JoinGroupRequestProtocol::default().with_metadata(metadata.into());
             let request = JoinGroupRequest::default()
                 .with_protocol_type("consumer".into())
@@ -229,6 +236,17 @@ mod tests {
             member.join(version, version % 4, &[]);
             assert_eq!(member.sync(version.min(5), &[0, 1]), [0, 1], "version {version}");
         }
+    }
+
+    #[test]
+    fn a_subscription_that_ends_after_its_user_data_owns_nothing() {
+        let subscription =
+            ConsumerProtocolSubscription::default().with_topics(vec!["orders".into()]);
+        let mut metadata = with_version(&subscription, 0);
+        metadata[..2].copy_from_slice(&1_i16.to_be_bytes());
+        let mut member = Member::default();
+        member.join_with(1, metadata);
+        assert_eq!(member.sync(0, &[0, 1]), [0, 1]);
     }
 
     #[test]
