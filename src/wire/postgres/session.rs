@@ -114,6 +114,13 @@ impl Session {
                 insert_bounded(&mut self.portals, portal, bound);
                 with_events(kind, &self.events)
             }
+            // A driver that names every statement would otherwise push the live ones out.
+            b'C' => {
+                let (target, mut name) = body.split_first()?;
+                let open = if *target == b'S' { &mut self.prepared } else { &mut self.portals };
+                open.remove(take_c_string(&mut name)?);
+                ParsedFrame::of_kind(kind)
+            }
             b'E' => self.execute(take_c_string(&mut body)?),
             b'd' => {
                 self.copy_rows(body, index);

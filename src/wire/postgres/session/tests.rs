@@ -47,6 +47,18 @@ fn the_commit_of_a_batch_is_named_for_each_event() {
 }
 
 #[test]
+fn closed_statements_do_not_displace_a_cached_one() {
+    let mut messages = vec![String::from(">Ps9|insert into orders values ($1)|")];
+    for number in 0..2 * OPEN_MAX {
+        messages.push(format!(">Ps1{number}|select 1|"));
+        messages.push(format!(">CSs1{number}|"));
+    }
+    messages.extend([">B|s9|e-0007", ">E|"].map(String::from));
+    let messages = Vec::from_iter(messages.iter().map(String::as_str));
+    assert_eq!(operations(&messages, Side::Request).first().expect("a write"), "Write orders 7");
+}
+
+#[test]
 fn the_commit_of_a_claim_has_the_returned_events() {
     let claim = ">Qbegin; update jobs set leased = true returning id|";
     let last_commit = |requests: &[&str]| {
