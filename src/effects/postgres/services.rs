@@ -277,12 +277,18 @@ impl UnitDatabase {
         transaction.commit().await.map_err(error)
     }
 
+    /// The process ids of this unit's sessions that wait for a lock.
+    pub(crate) async fn lock_waiters(&self) -> Result<BTreeSet<i32>, EnvError> {
+        let sql = "SELECT pid FROM pg_stat_activity WHERE wait_event_type = 'Lock' \
+                   AND (starts_with(usename::text, $1) \
+                   OR datname = ANY($2) AND usename <> current_user)";
+        let query = sqlx::query_scalar(sql).bind(&self.prefix).bind(self.dedicated_names());
+        let pids = query.fetch_all(&self.pool).await;
+        Ok(pids.map_err(|error| self.error("list lock waits", &error))?.into_iter().collect())
+    }
+
     pub(crate) async fn has_lock_wait(&self) -> Result<bool, EnvError> {
-        let sql = "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock' \
-                   AND usename <> current_user \
-                   AND (datname = current_database() OR datname = ANY($1))";
-        let query = sqlx::query(sql).bind(self.dedicated_names());
-        Ok(self.fetch_count(query, "list lock waits").await? > 0)
+        Ok(!self.lock_waiters().await?.is_empty())
     }
 
     /// Counts the services' transactions that have written or locked a row, or run a statement.

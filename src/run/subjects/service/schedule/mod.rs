@@ -149,6 +149,8 @@ impl ScheduledRun<'_> {
     /// Returns when the event has got as far as it can while the other is held.
     async fn run_rival(&self, event: u32) -> Result<(), EnvError> {
         let context = self.context;
+        // A standby waits for its leader's lock all the time, which does not hold up this event.
+        let earlier_waiters = context.postgres().lock_waiters().await?;
         context.progress().feed.release(event);
         let mut quiet = Stopwatch::start(context);
         let mut working = None;
@@ -162,7 +164,8 @@ impl ScheduledRun<'_> {
                 quiet = Stopwatch::start(context);
                 working = working.or((statements > 0).then_some(quiet));
             }
-            let awaits_lock = statements > 0 && context.postgres().has_lock_wait().await?;
+            let awaits_lock = statements > 0
+                && !context.postgres().lock_waiters().await?.is_subset(&earlier_waiters);
             let rival = Rival {
                 is_delivered,
                 is_acknowledged: self.is_acknowledged(event),
