@@ -85,7 +85,7 @@ mod tests {
 
     fn row(event: &str, value: Option<&[u8]>) -> Row {
         let mut spec = StateSpec::default();
-        spec.generated.ids = Some(IdScope(1));
+        spec.generated.ids = Some(IdScope::numbered(1));
         let message = StoredMessage {
             event: Some(event.to_owned()),
             key: Some(b"k-2".to_vec()),

@@ -175,7 +175,7 @@ mod tests {
 
     fn row(document: Value) -> Row {
         let mut spec = StateSpec::default();
-        spec.generated.ids = Some(IdScope(1));
+        spec.generated.ids = Some(IdScope::numbered(1));
         from_fields(&spec, [(String::from("v"), document)])
     }
 
@@ -207,7 +207,7 @@ mod tests {
         let stored = |now_s: i64, ordinal: u32| {
             let now = MessageTime::before(now_s, false);
             let mut spec = StateSpec::default();
-            spec.generated.ids = Some(IdScope(1));
+            spec.generated.ids = Some(IdScope::numbered(1));
             spec.generated.now = Some(now);
             let [text, ms, _] = now.values(ordinal, 10);
             from_fields(&spec, [(String::from("v"), json!({"at": text, "ms": ms}))]).values

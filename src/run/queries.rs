@@ -103,7 +103,7 @@ mod tests {
 
     fn result_of(rows: Vec<QueriedRow>) -> QueryResult {
         let mut spec = StateSpec::default();
-        spec.generated.ids = Some(IdScope(1));
+        spec.generated.ids = Some(IdScope::numbered(1));
         to_result(&spec, 0, "SELECT *\n  FROM t", QueryOutcome::Rows(rows))
     }
 

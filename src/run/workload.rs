@@ -9,8 +9,10 @@ use std::collections::BTreeSet;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-pub(super) use self::order::{choose_partition, goes_topic_by_topic, publish_order};
-use self::order::{is_second_reference, successor_of_bad_message};
+use self::order::successor_of_bad_message;
+pub(super) use self::order::{
+    choose_partition, goes_topic_by_topic, is_second_reference, publish_order,
+};
 use super::script::shapes;
 use crate::evidence::event::PlannedEvent;
 use crate::evidence::hashing::sha256_of;

@@ -32,7 +32,7 @@ async fn start(spec: Value) -> Arc<Endpoint> {
 async fn start_ignoring(spec: Value, ignore: Vec<String>) -> Arc<Endpoint> {
     let spec: EndpointSpec = serde_json::from_value(spec).expect("an endpoint");
     let mut check = StateSpec { ignore, ..StateSpec::default() };
-    check.generated.ids = Some(IdScope(1));
+    check.generated.ids = Some(IdScope::numbered(1));
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address");
     let endpoint = Arc::new(Endpoint::new(spec, check, address));

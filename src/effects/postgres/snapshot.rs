@@ -180,7 +180,7 @@ mod tests {
     #[test]
     fn a_foreign_key_is_recorded_with_the_event_that_it_refers_to() {
         let mut spec = StateSpec::default();
-        spec.generated.ids = Some(IdScope(1));
+        spec.generated.ids = Some(IdScope::numbered(1));
         let table = |name: &str, values: &[(&str, &str)]| {
             let values = values.iter().map(|&(column, value)| (column.into(), value.into()));
             let rows = Some(vec![normalize_row(&spec, values, None)]);

@@ -329,7 +329,7 @@ fn check_decimals(samples: &[&SampleMessage], schemas: &TopicSchemas) -> Result<
 }
 
 pub(crate) fn with_typical_values(text: &str) -> String {
-    let [id, integer, uuid] = IdScope(0).ids(1);
+    let [id, integer, uuid] = IdScope::numbered(0).ids(1);
     let [now, now_ms, now_s] = MessageTime::before(TYPICAL_TIME_S, false).values(1, 1);
     let values = [id.as_str(), &integer, &uuid, "k-1", "114", &now, &now_ms, &now_s];
     let values: Vec<_> = MESSAGE_PLACEHOLDERS.into_iter().zip(values).collect();

@@ -19,7 +19,7 @@ fn topic_order(unit: &Unit) -> Option<TopicOrder> {
     unit.faults.iter().find_map(|fault| fault.as_interaction()?.topic_order)
 }
 
-pub(super) fn is_second_reference(unit: &Unit) -> bool {
+pub(in crate::run) fn is_second_reference(unit: &Unit) -> bool {
     unit.state_check().is_some_and(|check| check.references.len() == 1)
 }
 

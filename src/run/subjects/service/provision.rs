@@ -12,7 +12,7 @@ use crate::brokers::{Broker, UnitNames};
 use crate::effects::topics;
 use crate::env::EnvError;
 use crate::evidence::hashing::sha256_of;
-use crate::names::id_scope::IdScope;
+use crate::names::id_scope::{IdScope, ScopeRole};
 use crate::names::{BrokerKind, Role};
 use crate::plan::Unit;
 use crate::proxy::TcpProxy;
@@ -29,10 +29,16 @@ use crate::workers::protocol::TOPICS_AND_SCHEMAS;
 /// Gives a unit event ids of its own.
 pub(in crate::run) fn assign_id_scope(unit: &mut Unit, run: &str, index: usize) {
     let hash = sha256_of(run.as_bytes());
-    let first = u32::from_str_radix(&hash[..7], 16).unwrap_or(0);
-    unit.update_state_check(|spec| {
-        spec.generated.ids = Some(IdScope(first.wrapping_add(index as u32)))
-    });
+    let run_seed = u32::from_str_radix(&hash[..7], 16).unwrap_or(0);
+    let role = if !unit.is_reference() {
+        ScopeRole::Other
+    } else if workload::is_second_reference(unit) {
+        ScopeRole::Repetition
+    } else {
+        ScopeRole::FaultFree
+    };
+    let scope = IdScope::of_unit(run_seed, index as u32, role);
+    unit.update_state_check(|spec| spec.generated.ids = Some(scope));
 }
 
 /// Replaces generated topic and group names by those that the unit's services use.
