@@ -25,6 +25,8 @@ pub(crate) enum ClientSetting {
     StartsAtEarliest(bool),
     /// The `acks` of a Kafka producer. `all` is -1.
     ProducerAcks(i16),
+    /// The client has begun a TLS handshake, which the broker does not answer.
+    Tls,
 }
 
 /// The protocol with which a member joins a Kafka group.

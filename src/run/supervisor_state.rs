@@ -35,6 +35,7 @@ pub(super) struct SupervisorState {
     pub completeness: service::quiescence::Completeness,
     pub writes: service::table_writes::PolledWrites,
     pub rejection: service::rejection::RejectionWatch,
+    pub handshakes: service::handshakes::Handshakes,
     pub sent_versions: service::refused_versions::SentVersions,
     pub topics: service::topics::TopicUse,
     pub subscriptions: service::pipeline::subscriptions::Subscriptions,

@@ -286,9 +286,15 @@ impl ConnectionParser {
         std::mem::take(&mut self.resources)
     }
 
-    /// The client's settings that this connection has revealed since the last call.
+    /// The client's settings that this connection has revealed since the last call. TLS is
+    /// reported each time.
     pub(crate) fn take_settings(&mut self) -> Vec<ClientSetting> {
-        self.dissector.take_settings()
+        let mut settings = self.dissector.take_settings();
+        let is_broker = matches!(self.server, Some(ServerKind::Kafka | ServerKind::Pulsar));
+        if is_broker && self.state == ParserState::Encrypted {
+            settings.push(ClientSetting::Tls);
+        }
+        settings
     }
 
     /// Whether a frame is partly forwarded, so that no other bytes may be inserted.

@@ -197,6 +197,7 @@ fn setting_name(setting: &Setting) -> String {
         Setting::Client(ClientSetting::ReadsCommitted(_)) => "isolation level",
         Setting::Client(ClientSetting::StartsAtEarliest(_)) => "initial position",
         Setting::Client(ClientSetting::ProducerAcks(_)) => "producer acks",
+        Setting::Client(ClientSetting::Tls) => "encryption",
         Setting::SessionTimeout(_) => "session timeout",
         Setting::RebalanceTimeout(_) => "rebalance timeout",
     };
@@ -223,5 +224,6 @@ fn setting_value(setting: &Setting) -> String {
         ClientSetting::StartsAtEarliest(false) => String::from("latest"),
         ClientSetting::ProducerAcks(-1) => String::from("all"),
         ClientSetting::ProducerAcks(acks) => acks.to_string(),
+        ClientSetting::Tls => String::from("TLS"),
     }
 }

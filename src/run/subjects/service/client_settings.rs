@@ -34,6 +34,7 @@ pub(in crate::run) fn attach(context: &Arc<UnitContext>, broker: &UnitConnection
         let used = UsedSetting { worker: context.worker_name(process).to_owned(), setting };
         let mut recorded = recorded.lock();
         if !recorded.contains(&used) {
+            super::handshakes::note(&context, &used.setting);
             super::refused_versions::note(&context, &used.setting);
             recorded.push(used.clone());
             context.recorder.record(Event::UsedSetting(used));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::pipeline::{is_fed_by_services, start};
 use super::topics::spelling::{group_setting, topic_setting};
 use super::topics::usage::Usage;
-use super::{compose, refused_versions, rejection, topics};
+use super::{compose, handshakes, refused_versions, rejection, topics};
 use crate::checks::queries::settle_step_result;
 use crate::completion::limits::WRONG_NAME_SHARE;
 use crate::completion::rules::start_up::have_names_settled;
@@ -19,6 +19,7 @@ use crate::wire::Resource;
 /// Call it regularly while the unit's workers run.
 pub(in crate::run) async fn abort_if_unusable(context: &UnitContext) {
     start::note_listeners(context).await;
+    handshakes::check(context);
     refused_versions::check(context).await;
     let unchanged_for = context.services().time_limit() / WRONG_NAME_SHARE;
     match end_of_discovery(context).or_else(|| find_wrong_names(context, unchanged_for)) {

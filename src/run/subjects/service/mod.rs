@@ -13,6 +13,7 @@ mod diagnosis;
 mod error_log;
 mod groups;
 pub(in crate::run) mod handover;
+pub(in crate::run) mod handshakes;
 pub(in crate::run) mod jvm_options;
 pub(in crate::run) mod launches;
 pub(in crate::run) mod logins;
