@@ -17,9 +17,12 @@
 // The futures of a unit's phases nest deeper than the default allows in a release build.
 #![recursion_limit = "256"]
 // Only the runner uses many items of the pure modules. The full build finds what is really unused.
-#![cfg_attr(not(feature = "servers"), allow(dead_code, unused_imports))]
+#![cfg_attr(any(checks_only, not(feature = "servers")), allow(dead_code, unused_imports))]
 
 // The modules, lowest layer first. Each may use only those above it in this list.
+#[cfg(test)]
+mod manual;
+
 mod erased;
 
 #[doc(hidden)]
@@ -42,64 +45,79 @@ pub mod spec;
 #[doc(hidden)]
 pub mod checks;
 
+// `ci/test-checks` leaves out the rest, so that a test answers soon after an edit above.
+#[cfg(not(checks_only))]
 #[doc(hidden)]
 pub mod suite;
 
+#[cfg(not(checks_only))]
 #[doc(hidden)]
 pub mod plan;
 
+#[cfg(not(checks_only))]
 #[doc(hidden)]
 pub mod crash;
 
+#[cfg(not(checks_only))]
 #[doc(hidden)]
 pub mod verdict;
 
+#[cfg(not(checks_only))]
 #[doc(hidden)]
 pub mod reports;
 
+#[cfg(not(checks_only))]
 #[doc(hidden)]
 pub mod saved;
 
+#[cfg(not(checks_only))]
 #[doc(hidden)]
 pub mod env;
 
+#[cfg(not(checks_only))]
 #[doc(hidden)]
 pub mod process;
 
+#[cfg(not(checks_only))]
 #[doc(hidden)]
 pub mod containers;
 
+#[cfg(not(checks_only))]
 #[doc(hidden)]
 pub mod proxy;
 
+#[cfg(not(checks_only))]
 #[doc(hidden)]
 pub mod brokers;
 
-#[cfg(feature = "servers")]
+#[cfg(all(feature = "servers", not(checks_only)))]
 #[doc(hidden)]
 pub mod workers;
 
-#[cfg(feature = "servers")]
+#[cfg(all(feature = "servers", not(checks_only)))]
 #[doc(hidden)]
 pub mod effects;
 
+#[cfg(not(checks_only))]
 mod stores;
 
+#[cfg(not(checks_only))]
 #[doc(hidden)]
 pub mod faults;
 
-#[cfg(feature = "servers")]
+#[cfg(all(feature = "servers", not(checks_only)))]
 #[doc(hidden)]
 pub mod run;
 
-#[cfg(feature = "servers")]
+#[cfg(all(feature = "servers", not(checks_only)))]
 #[doc(hidden)]
 pub mod drivers;
 
-#[cfg(feature = "servers")]
+#[cfg(all(feature = "servers", not(checks_only)))]
 #[doc(hidden)]
 pub mod cli;
 
+#[cfg(not(checks_only))]
 #[doc(inline)]
 pub use crate::{
     names::{Cause, Outcome},
@@ -112,6 +130,7 @@ pub use crate::{
 /// Reads the suites, pins, profiles and worker manifests in these files and directories.
 ///
 /// Unreadable files are listed in [`LoadedFiles::problems`] and rejected by [`build_plan`].
+#[cfg(not(checks_only))]
 pub fn load<P: AsRef<std::path::Path>>(paths: &[P]) -> LoadedFiles {
     suite::load(paths)
 }
@@ -120,6 +139,7 @@ pub fn load<P: AsRef<std::path::Path>>(paths: &[P]) -> LoadedFiles {
 ///
 /// # Errors
 /// Returns every problem in the files or, if they are valid, in the request.
+#[cfg(not(checks_only))]
 pub fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan, Vec<Problem>> {
     plan::build(loaded, request)
 }
