@@ -65,8 +65,8 @@ pub(crate) fn applicable_rules(
         if revision < 5 {
             rules.extend(corrected_in_revision_5(unit, source));
         }
-        if revision < 7 && may_have_excused_a_stall(unit, source) {
-            rules.insert("an event without an ACK has not been refused");
+        if revision < 7 {
+            rules.extend(corrected_in_revision_7(unit, source));
         }
         if revision < 4 && !matches!(unit.kind, UnitKind::Control(_)) {
             rules.extend(client_rule_of_revision_4(unit, source));
@@ -81,14 +81,23 @@ fn deciding_unit_ids(plan: &Plan, cell: &Cell) -> BTreeSet<String> {
     plan.cells.iter().filter(is_trial).chain([cell]).flat_map(Cell::unit_ids).collect()
 }
 
-fn may_have_excused_a_stall(unit: &Unit, source: HistorySource<'_>) -> bool {
-    let Some(spec) = unit.state_check() else { return false };
-    if !spec.witness || spec.may_stop != Some(Risk::BadField) {
-        return false;
-    }
-    let Some(Ok(history)) = source.load_whole(&unit.id) else { return false };
-    let is_stall = |event: &Event| matches!(event, Event::Decided(Decision::Stalled(_)));
-    history.global_events().any(|event| is_timeout(event) || is_stall(event))
+fn corrected_in_revision_7(unit: &Unit, source: HistorySource<'_>) -> Vec<&'static str> {
+    let Some(spec) = unit.state_check() else { return Vec::new() };
+    let Some(Ok(history)) = source.load_whole(&unit.id) else { return Vec::new() };
+    applicable([
+        (spec.rests_at_bad_message(&history), "a stop is decided before any excuse"),
+        (unit.has_bad_message(), "a bad message excuses only what it can have caused"),
+        (has_times(&history), "a time that has moved without an extra write fails"),
+        (spec.allow_stored_failures, "a stored failure is excused in any delivery order"),
+        (may_ask(unit, &history, source), "each difference is asked about by itself"),
+    ])
+}
+
+fn may_ask(unit: &Unit, history: &History, source: HistorySource<'_>) -> bool {
+    state::references(unit, history, source).is_some_and(|[first, second]| {
+        let learned = state::learned_spec(unit, source);
+        learned.is_some_and(|learned| learned.may_ask([history, &first, &second]))
+    })
 }
 
 fn corrected_in_revision_6(unit: &Unit, source: HistorySource<'_>) -> Vec<&'static str> {
@@ -124,10 +133,6 @@ fn corrected_in_revision_6(unit: &Unit, source: HistorySource<'_>) -> Vec<&'stat
 fn state_rules_of_revision_6(unit: &Unit, source: HistorySource<'_>) -> Vec<&'static str> {
     let Some(spec) = unit.state_check() else { return Vec::new() };
     let Some(Ok(history)) = source.load_whole(&unit.id) else { return Vec::new() };
-    let may_ask = state::references(unit, &history, source).is_some_and(|[first, second]| {
-        let learned = state::learned_spec(unit, source);
-        learned.is_some_and(|learned| learned.may_ask([&history, &first, &second]))
-    });
     let is_stall = |event: &Event| matches!(event, Event::Decided(Decision::Stalled(_)));
     let has_excused_stall = spec.excuses_stop() && history.global_events().any(is_stall);
     let is_unfinished = unit.is_serial() && history.global_events().any(is_timeout);
@@ -138,7 +143,10 @@ fn state_rules_of_revision_6(unit: &Unit, source: HistorySource<'_>) -> Vec<&'st
     let is_polling = |event: &Event| matches!(event, Event::StillPolling { .. });
     let has_outlasted_lease = spec.outlasts_leases() && history.global_events().any(is_polling);
     applicable([
-        (may_ask, "a difference that only the user can judge is a question"),
+        (
+            may_ask(unit, &history, source),
+            "a difference that only the user can judge is a question",
+        ),
         (has_excused_stall, "a recorded stall at a bad message is not measured again"),
         (is_unfinished, "a missing ACK fails a serial run"),
         (is_unfinished && has_poison, "the first serial run decides on a poison message's loop"),

@@ -32,8 +32,8 @@ pub(super) fn of_cell(cell: &Cell, units: &JudgedUnits<'_>) -> BTreeSet<Question
     };
     let Some(state) = &subject.state else { return BTreeSet::new() };
     let would_pass = subject.findings.iter().all(|finding| {
-        let is_asked = finding.check == "state" && !state.attempt_questions.is_empty();
+        let is_asked = finding.check == "state" && !state.open_questions.is_empty();
         is_asked || finding.result == FindingResult::Holds
     });
-    if would_pass { &assumed(cell, units) | &state.attempt_questions } else { BTreeSet::new() }
+    if would_pass { &assumed(cell, units) | &state.open_questions } else { BTreeSet::new() }
 }

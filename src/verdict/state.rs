@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use super::{Counts, EventAnomalies, SourcedCount, races};
 use crate::checks::caveat::Caveat;
 use crate::checks::state::batching::Burst;
+use crate::checks::state::changes::StateChanges;
 use crate::checks::state::failed_requests::{Outcome, RequestRun, lacks_recovery};
 use crate::checks::state::order::{breaks_key_order, spans_topics};
 use crate::checks::state::races::overlap::Undecided;
@@ -115,7 +116,7 @@ fn compare_state(
         let mut attribution = EventAttribution::default();
         attribution.assumed_questions.extend(learned_spec(unit, source)?.learned.conflicts);
         if let Err(Undecided::Asks(questions)) = verdict {
-            attribution.attempt_questions = questions;
+            attribution.open_questions = questions;
         }
         return Some((examination, attribution));
     }
@@ -133,12 +134,24 @@ fn compare_state(
     let may_have_lost = unit.is_burst() || unit.is_scaled() && unit.kind == UnitKind::Subject;
     if may_have_lost
         && spec.learned.testimony.lack.is_none()
-        && comparison.1.attempt_questions.is_empty()
+        && comparison.1.open_questions.is_empty()
         && comparison.0.finding.result == FindingResult::Indeterminate
     {
         return spec.vanished_events([history, &first, &second]).or(Some(comparison));
     }
     Some(comparison)
+}
+
+/// The rows in which a unit differs from its fault-free runs. `None` if a history is missing, and
+/// for an overlap, which is compared after each step.
+pub(crate) fn changes_of(unit: &Unit, source: HistorySource<'_>) -> Option<StateChanges> {
+    if unit.is_overlap() {
+        return None;
+    }
+    let history = source.load_whole(&unit.id)?.ok()?;
+    let spec = races::witnessed_spec(unit, &history, source)?;
+    let [first, second] = references(unit, &history, source)?;
+    Some(spec.changes(&history, [&first, &second], is_order_binding(unit, &history)))
 }
 
 /// The unit's `state` check, with what its burst shows about batching. `None` without those runs.

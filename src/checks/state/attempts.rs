@@ -5,10 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::changes::RowChange;
-use super::diff::{ColumnMask, constant_columns, rows};
-use super::questions::Question;
+use super::diff::constant_columns;
+use super::mask::ColumnMask;
+use super::questions::{Question, would_pass_with};
 use super::races::conflicts::{has_conflict, may_count_duplicate, repetitions_in_run};
-use super::{StateSpec, footprints};
+use super::rules::Case;
+use super::{StateSpec, footprints, recorded_tables, rows};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::{Row, Table, TableKind};
@@ -28,37 +30,51 @@ pub(super) fn has_fault(history: &History) -> bool {
     history.events().any(|event| matches!(event, Event::Fault(_)))
 }
 
+/// An overlap can show a conflict that this run had without a repeated statement.
+pub(super) fn questions(case: &Case<'_>) -> Option<BTreeSet<Question>> {
+    let histories = case.facts.finished?.histories;
+    let has_conflict = has_conflict(histories, &repetitions_in_run(histories));
+    let own = case.spec.attempt_questions(case.table.versions, histories, has_conflict);
+    let of_overlaps = &case.spec.learned.testimony.questions;
+    own.or_else(|| would_pass_with(of_overlaps, case).then(|| of_overlaps.clone()))
+}
+
 impl StateSpec {
     /// Takes a burst and its references. Any run can have the conflicts that the burst has, so the
     /// copy assumes their answers. It can then find other bugs, but no cell can pass.
     pub(crate) fn learn_conflicts(&self, histories: [&History; 3]) -> Self {
-        let questions = self.attempt_questions(histories);
+        let mut questions = BTreeSet::new();
+        if has_conflict(histories, &repetitions_in_run(histories)) {
+            for versions in self.written_tables(histories) {
+                questions.extend(
+                    self.attempt_questions(&versions, histories, true).into_iter().flatten(),
+                );
+            }
+        }
         let mut spec = self.with_answers(&questions);
         spec.learned.conflicts = questions;
         spec
     }
 
-    /// Takes a run and its two references.
-    pub(super) fn attempt_questions(&self, histories: [&History; 3]) -> BTreeSet<Question> {
-        let mut questions = BTreeSet::new();
-        let has_conflict = has_conflict(histories, &repetitions_in_run(histories));
-        if !has_conflict && !has_fault(histories[0]) {
-            return questions;
+    /// Takes a table of a run, and that run with its two references.
+    fn attempt_questions(
+        &self,
+        versions: &[Table; 3],
+        histories: [&History; 3],
+        has_conflict: bool,
+    ) -> Option<BTreeSet<Question>> {
+        let [history, reference, _] = histories;
+        let [_, expected, _] = versions;
+        // A table that is the service's only effect is what the test is about.
+        let has_other_effect = recorded_tables(reference).any(|other| {
+            self.is_effect(other) && other.writes > 0 && other.label() != expected.label()
+        });
+        let may_have_retried = has_conflict || has_fault(history) && has_other_effect;
+        if !may_have_retried || !self.judges(expected) || expected.kind != TableKind::Database {
+            return None;
         }
-        let mut tables = self.written_tables(histories);
-        tables.retain(|[_, first, _]| self.judges(first) && first.kind != TableKind::Dlq);
-        for versions in tables.iter().filter(|versions| versions[1].kind == TableKind::Database) {
-            // A table that is the service's only effect is what the test is about.
-            let label = versions[1].label();
-            let has_other_effect =
-                tables.iter().any(|[_, other, _]| other.writes > 0 && other.label() != label);
-            if has_conflict || has_other_effect {
-                let constants = constant_columns(versions);
-                let candidate = Candidate { versions, histories, constants, has_conflict };
-                questions.extend(candidate.questions(self).unwrap_or_default());
-            }
-        }
-        questions
+        let constants = constant_columns(versions);
+        Candidate { versions, histories, constants, has_conflict }.questions(self)
     }
 
     /// `None` if a table of an overlap differs by more than a record of a conflict. `serial` has
@@ -86,7 +102,7 @@ impl Candidate<'_> {
     }
 
     fn changes(&self, spec: &StateSpec) -> Vec<RowChange> {
-        let differences = spec.comparison(self.versions, self.histories).differences;
+        let differences = spec.compare_table(self.versions, self.histories).into_result();
         differences.unwrap_or_default().into_iter().map(|difference| difference.change).collect()
     }
 
@@ -184,7 +200,7 @@ pub(super) mod tests {
         let compare =
             |spec: &StateSpec| spec.compare(&run, [&reference; 2], true, SettingNames::FLAGS);
         let (examination, attribution) = compare(&StateSpec::default());
-        let questions = attribution.attempt_questions;
+        let questions = attribution.open_questions;
         let (answered, _) = compare(&StateSpec::default().with_answers(&questions));
         assert_eq!(answered.finding.result == Holds, !questions.is_empty());
         (examination.finding.result, questions.len())
@@ -305,7 +321,7 @@ pub(super) mod tests {
             let (examination, attribution) =
                 StateSpec::default().compare(&run, [&serial; 2], true, SettingNames::FLAGS);
             assert_eq!(examination.finding.result, expected, "{steps}");
-            assert_eq!(attribution.attempt_questions.is_empty(), expected == Violated, "{steps}");
+            assert_eq!(attribution.open_questions.is_empty(), expected == Violated, "{steps}");
         }
     }
 

@@ -2,18 +2,17 @@
 //! anything about that message, and may stop at it. Only harm to the good events counts. The same
 //! goes for a run in which it may stop for another reason.
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use super::changes::RowChange;
-use super::comparison::Comparison;
-use super::dead_letters::{diverted_events, redriven_events};
-use super::diff::{Difference, rows};
-use super::metadata::contains_any;
+use super::diff::Difference;
 use super::races::sharing::Sharing;
 use super::risks::Risk;
-use super::{StateSpec, footprints, recorded_tables};
+use super::rules::{Case, Ruling};
+use super::{StateSpec, footprints, recorded_tables, rows, topics};
 use crate::checks::queries::{final_reads_done, is_timeout, retry_topic_backlog, source_positions};
-use crate::completion::limits::{BOOKKEEPING_WORDS, OFFSET_WORDS, STOP_EXITS, STOP_PAUSE};
+use crate::completion::limits::{STOP_EXITS, STOP_PAUSE};
 use crate::completion::rules::start_up::is_idle_exit;
 use crate::evidence::History;
 use crate::evidence::event::decision::{Decision, Stall};
@@ -45,17 +44,21 @@ impl From<Stall> for Standstill {
 }
 
 /// The bad messages of a run, and what became of the work around them.
-pub(super) struct BadMessage {
+pub(super) struct BadMessage<'a> {
+    /// The run, and then its two references.
+    histories: [&'a History; 3],
     /// Empty if the service may stop for another reason.
     pub(super) events: BTreeSet<String>,
     /// Set if good events may still be waiting.
     pub(super) standstill: Option<Standstill>,
-    /// Whether good events are waiting or in the DLQ, so that their rows cannot be expected.
-    is_state_partial: bool,
+    /// Whether good events are in the DLQ, so that their rows cannot be expected.
+    pub(super) has_dead_letters: bool,
     /// The good events that the service should have acknowledged, and has not.
     pub(super) unacknowledged: BTreeSet<String>,
     /// The events that were acknowledged without any effect.
     pub(super) dropped: BTreeSet<String>,
+    /// The events with a row that they lack without faults. Finding them compares every table.
+    other_results: OnceCell<BTreeSet<String>>,
 }
 
 impl StateSpec {
@@ -86,76 +89,10 @@ impl StateSpec {
             self.bad_message_before.is_some() || self.may_stop.is_some() && has_timed_out();
         is_possible.then(|| standstill(history)).flatten()
     }
-
-    /// The good events that are in the DLQ only in this run.
-    pub(super) fn diverted(&self, history: &History, reference: &History) -> BTreeSet<String> {
-        &diverted_events(recorded_tables(history), reference) - &self.bad_events(history)
-    }
-
-    /// The good events that needed a redrive. A bad message belongs in the DLQ.
-    pub(super) fn redriven(&self, history: &History) -> BTreeSet<String> {
-        &redriven_events(history) - &self.bad_events(history)
-    }
-
-    /// Compares one table. Both arrays hold the run first, and then its two references.
-    pub(super) fn comparison(&self, versions: &[Table; 3], histories: [&History; 3]) -> Comparison {
-        let bad = BadMessage::of(self, histories);
-        let Some(bad) = bad.filter(|bad| !bad.events.is_empty() || bad.standstill.is_some()) else {
-            return self.compare_all_events(versions, histories);
-        };
-        let mut comparison = bad.compare_good_events(self, versions, histories);
-        if bad.is_state_partial
-            && let Ok(differences) = &mut comparison.differences
-        {
-            differences.retain(|Difference { events, .. }| {
-                !events.duplicated.is_empty() || !events.lost.is_disjoint(&bad.dropped)
-            });
-        }
-        comparison
-    }
-
-    fn compare_all_events(&self, versions: &[Table; 3], histories: [&History; 3]) -> Comparison {
-        let mut comparison = if self.has_other_offsets {
-            self.compare_without(OFFSET_WORDS, "in other traffic", versions, histories)
-        } else {
-            Comparison::of(versions, histories, &self.ignore)
-        };
-        if comparison.differences.as_ref().is_ok_and(Vec::is_empty)
-            && let Some(reason) = self.unsteady_column(versions)
-        {
-            comparison.differences = Err(reason);
-        }
-        comparison
-    }
-
-    /// Leaves out the columns whose names have one of these words, and lists them with `when`.
-    fn compare_without(
-        &self,
-        words: &str,
-        when: &str,
-        versions: &[Table; 3],
-        histories: [&History; 3],
-    ) -> Comparison {
-        let columns = versions.iter().flat_map(rows).flat_map(|row| row.values.keys());
-        let left_out: BTreeSet<String> = columns
-            .filter(|column| contains_any(column, &[words]))
-            .map(|column| format!("{}.{column}", versions[1].label()))
-            .collect();
-        let ignore: Vec<String> = self.ignore.iter().chain(&left_out).cloned().collect();
-        let mut comparison = Comparison::of(versions, histories, &ignore);
-        // Reports list ignored columns for the whole run, whose other scenarios compare these.
-        for column in &mut comparison.ignored {
-            let is_listed = |names: &[String]| names.iter().any(|n| n.eq_ignore_ascii_case(column));
-            if is_listed(&ignore[self.ignore.len()..]) && !is_listed(&self.ignore) {
-                *column = format!("{column} {when}");
-            }
-        }
-        comparison
-    }
 }
 
-impl BadMessage {
-    pub(super) fn of(spec: &StateSpec, histories: [&History; 3]) -> Option<Self> {
+impl<'a> BadMessage<'a> {
+    pub(super) fn of(spec: &StateSpec, histories: [&'a History; 3]) -> Option<Self> {
         let history = histories[0];
         let events = spec.excuses_stop().then(|| spec.bad_events(history))?;
         let acknowledged = acknowledged_events(history);
@@ -183,7 +120,6 @@ impl BadMessage {
             .filter(|kind| has_backlog || has_queue || *kind != Standstill::Stall)
             .or(waits_unseen.then_some(Standstill::Stall));
         let has_dead_letters = !spec.diverted(history, histories[1]).is_empty();
-        let is_state_partial = standstill.is_some() || has_dead_letters;
         if is_self_managed {
             unacknowledged.clear();
         }
@@ -191,105 +127,106 @@ impl BadMessage {
         if has_queue && standstill.is_some() {
             dropped.clear();
         }
-        Some(Self { events, standstill, is_state_partial, unacknowledged, dropped })
+        Some(Self {
+            histories,
+            events,
+            standstill,
+            has_dead_letters,
+            unacknowledged,
+            dropped,
+            other_results: OnceCell::new(),
+        })
     }
 
-    /// The good events whose rows are missing. `None` if the state is that of the fault-free runs,
-    /// and empty if the rows that differ name no event.
-    pub(super) fn unfinished_events(
-        &self,
-        spec: &StateSpec,
-        histories: [&History; 3],
-    ) -> Option<BTreeSet<String>> {
+    /// The good events whose rows are missing. `None` if the rules excuse every difference, and
+    /// empty if the rows that differ name no event.
+    pub(super) fn unfinished_events(&self, spec: &StateSpec) -> Option<BTreeSet<String>> {
         let mut differences = Vec::new();
-        let tables = spec.written_tables(histories);
-        for versions in tables.iter().filter(|tables| spec.judges(&tables[1])) {
-            let comparison = self.compare_good_events(spec, versions, histories);
-            differences.extend(comparison.differences.unwrap_or_default());
+        let tables = spec.written_tables(self.histories);
+        for versions in tables.iter().filter(|[_, expected, _]| spec.judges(expected)) {
+            differences.extend(spec.compare_table(versions, self.histories).differences);
         }
-        let missing = differences.iter().flat_map(|difference| &difference.events.lost);
+        differences.retain(|ruled| matches!(ruled.ruling, Ruling::Risk | Ruling::Fails));
+        let missing = differences.iter().flat_map(|ruled| &ruled.difference.events.lost);
         (!differences.is_empty()).then(|| missing.cloned().collect())
     }
 
-    fn compare_good_events(
-        &self,
-        spec: &StateSpec,
-        versions: &[Table; 3],
-        histories: [&History; 3],
-    ) -> Comparison {
-        if self.events.is_empty() {
-            return spec.compare_all_events(versions, histories);
-        }
-        let reference = &versions[1];
-        let mut comparison =
-            spec.compare_without(BOOKKEEPING_WORDS, "after a bad message", versions, histories);
-        if let Ok(differences) = &mut comparison.differences {
-            let has_all_owners =
-                footprints::of(histories[1]).count() == histories[1].planned_events().count();
-            differences.retain(|difference| !self.explains(&difference.change, has_all_owners));
-            if spec.may_stop == Some(Risk::BadField) {
-                differences.retain(|difference| self.harms_neighbour(difference, histories[0]));
-                if !differences.is_empty() && self.has_competed(spec, histories) {
-                    differences.retain(|difference| self.is_beyond_refusal(difference));
-                }
-            }
-            if reference.writes == 0 || counts_one_more_message(differences) {
-                differences.clear();
-            }
-        }
-        comparison
+    /// Whether a good event was repeated, or acknowledged without any effect. Unfinished work
+    /// explains neither.
+    fn is_harm(&self, Difference { events, .. }: &Difference) -> bool {
+        !events.duplicated.is_empty() || !events.lost.is_disjoint(&self.dropped)
     }
 
-    /// `has_all_owners` is whether every event of the first reference ran alone.
-    fn explains(&self, change: &RowChange, has_all_owners: bool) -> bool {
-        match change {
-            RowChange::Count { expected, events, .. } => {
-                *expected == 0 && events.is_subset(&self.events)
-            }
-            // No good event writes this row, so it may count the bad ones.
-            RowChange::Value { owners, .. } => has_all_owners && owners.is_empty(),
-        }
-    }
-
-    /// Whether the service has accepted a bad message, which may have taken what a good event
-    /// needed, such as the last item.
-    fn has_competed(&self, spec: &StateSpec, [run, first, second]: [&History; 3]) -> bool {
+    /// Whether a table that good events write names a bad message too. `None` if none names any
+    /// event.
+    fn is_stored(&self) -> Option<bool> {
+        let [run, reference, _] = self.histories;
         let is_usual = |table: &&Table| {
-            recorded_tables(first).any(|usual| usual.writes > 0 && usual.label() == table.label())
+            recorded_tables(reference)
+                .any(|usual| usual.writes > 0 && usual.label() == table.label())
         };
         let stored = events_in(recorded_tables(run).filter(is_usual));
+        (!stored.is_empty()).then(|| self.events.iter().any(|event| stored.contains(event)))
+    }
+
+    /// Whether a bad message may have taken what a good event needed, such as the last item.
+    fn has_competed(&self, spec: &StateSpec) -> bool {
+        let [_, first, second] = self.histories;
         // A suite without witness runs keeps the verdict that it had.
         spec.witness
-            && self.events.iter().any(|event| stored.contains(event))
+            && self.is_stored() == Some(true)
             && !Sharing::of(spec, [first, second]).is_empty()
     }
 
-    /// A refusal does not give an event the amount of another, repeat it, or leave no effect. It
-    /// also ends with an ACK: an event that waits behind a stuck batch has not been refused.
-    fn is_beyond_refusal(&self, Difference { events, change, .. }: &Difference) -> bool {
-        let is_own_value = matches!(change, RowChange::Value { owners, .. } if owners.len() == 1);
-        let mut affected = events.lost.iter().chain(&events.off_by_amount);
-        is_own_value && events.off_by_amount.is_empty()
-            || !events.duplicated.is_empty()
-            || affected.any(|id| self.dropped.contains(id) || self.unacknowledged.contains(id))
+    /// Whether a good event that lacks its row in the case's table shows signs of a refusal.
+    ///
+    /// Either it has another result, such as the status `rejected`, or the bad messages have taken
+    /// its place: they came first, and have at least as many rows there as good events lack. A batch
+    /// that fails between two tables has neither sign, although the first table has all its ids.
+    fn is_refused(&self, event: &String, case: &Case<'_>) -> bool {
+        let stored = events_in([case.actual()].into_iter());
+        let lacking = &events_in([case.expected()].into_iter()) - &stored;
+        let winners = stored.iter().filter(|id| self.events.contains(**id));
+        let is_displaced =
+            ordinal_of(event) >= case.spec.bad_message_before && lacking.len() <= winners.count();
+        let with_other_result = || case.spec.events_with_other_result(self.histories);
+        is_displaced || self.other_results.get_or_init(with_other_result).contains(event)
     }
+}
 
-    /// A service may accept a message with one bad field, which then changes totals and sequences.
-    /// It cannot explain that a good event is lost or repeated, or has the amount of another.
-    fn harms_neighbour(&self, difference: &Difference, history: &History) -> bool {
-        let is_good = |event: &String| !self.events.contains(event);
-        let RowChange::Value { actual, owners, off_by_event, .. } = &difference.change else {
-            return difference.events.lost.iter().chain(&difference.events.duplicated).any(is_good);
-        };
-        let mut others = history.planned_events().filter(|other| !owners.contains(&other.event));
-        let is_misplaced = owners.len() == 1
-            && others.any(|other| other.amount.is_some_and(|amount| actual.parse() == Ok(amount)));
-        is_misplaced || off_by_event.as_ref().is_some_and(is_good)
+/// `None` unless the scenario has a bad message.
+fn published<'a>(case: &Case<'a>) -> Option<&'a BadMessage<'a>> {
+    case.facts.bad_message.filter(|bad| !bad.events.is_empty())
+}
+
+pub(super) fn waits_behind_stop(difference: &Difference, case: &Case<'_>) -> bool {
+    let Some(bad) = case.facts.bad_message else { return false };
+    // Neither shows that work is waiting, so the risk must not rest on them.
+    let is_unrelated = topics::is_copy(difference, case) || is_own_row(difference, case);
+    bad.standstill.is_some() && !bad.is_harm(difference) && !is_unrelated
+}
+
+pub(super) fn is_own_row(difference: &Difference, case: &Case<'_>) -> bool {
+    let Some(bad) = published(case) else { return false };
+    let [_, reference, _] = bad.histories;
+    match &difference.change {
+        _ if case.expected().writes == 0 => true,
+        RowChange::Count { expected, events, .. } => {
+            *expected == 0 && events.is_subset(&bad.events)
+        }
+        // No good event writes this row, so it may count the bad ones. That is known only if every
+        // event of the reference ran alone, and not for the sums of a table or a witness's rows.
+        RowChange::Value { owners, .. } => {
+            owners.is_empty()
+                && rows(case.expected()).iter().any(|row| !row.owners.is_empty())
+                && footprints::of(reference).count() == reference.planned_events().count()
+        }
     }
 }
 
 /// Whether the only change is one more in a single row that belongs to no good event or key.
-fn counts_one_more_message(differences: &[Difference]) -> bool {
+pub(super) fn is_counted(case: &Case<'_>) -> bool {
+    let differences = &case.table.differences;
     let mut keys = BTreeSet::new();
     let are_increments = differences.iter().all(|difference| match &difference.change {
         RowChange::Count { events, expected, actual, .. } => {
@@ -302,7 +239,46 @@ fn counts_one_more_message(differences: &[Difference]) -> bool {
             step == Some(1) && !is_generated(key)
         }
     });
-    are_increments && keys.len() <= 1
+    published(case).is_some() && are_increments && keys.len() <= 1
+}
+
+/// To a service that accepts it, a message with a bad field is one more event, which no fault-free
+/// run has. It can change any shared row, so only three things still show a bug: a good event is
+/// repeated, has the amount of another, or lacks its effect without having been refused.
+pub(super) fn may_follow_from_acceptance(difference: &Difference, case: &Case<'_>) -> bool {
+    let has_bad_field = case.spec.may_stop == Some(Risk::BadField);
+    let Some(bad) = published(case).filter(|_| has_bad_field) else { return false };
+    let events = &difference.events;
+    // Without an id, a second "issue opened" row is blamed on the event that wrote the first, but
+    // the bad message may have opened an issue with the same title.
+    let may_be_its_row = !events.are_named && bad.is_stored() != Some(false);
+    if !events.duplicated.is_empty() {
+        return may_be_its_row;
+    }
+    let [history, ..] = bad.histories;
+    if has_amount_of_another(&difference.change, history) {
+        return false;
+    }
+    let lacking = &(&events.lost | &events.off_by_amount) - &bad.events;
+    // A refusal leaves some effect, and ends with an ACK.
+    let may_be_refused = |event: &String| {
+        !bad.dropped.contains(event)
+            && !bad.unacknowledged.contains(event)
+            && (!events.are_named || bad.is_refused(event, case))
+    };
+    lacking.is_empty() || lacking.iter().all(may_be_refused) && bad.has_competed(case.spec)
+}
+
+/// As when a service drops one message of a batch, and pairs the other ids with the wrong values.
+fn has_amount_of_another(change: &RowChange, history: &History) -> bool {
+    let RowChange::Value { actual, owners, .. } = change else { return false };
+    let mut others = history.planned_events().filter(|other| !owners.contains(&other.event));
+    owners.len() == 1
+        && others.any(|other| other.amount.is_some_and(|amount| actual.parse() == Ok(amount)))
+}
+
+pub(super) fn may_follow_from_dead_letters(difference: &Difference, case: &Case<'_>) -> bool {
+    published(case).is_some_and(|bad| bad.has_dead_letters && !bad.is_harm(difference))
 }
 
 /// Whether an acknowledged event may still wait in a topic, as in a repartition topic.

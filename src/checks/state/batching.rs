@@ -11,10 +11,11 @@ mod write_counts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::diff::{ColumnMask, rows};
+use super::diff::Difference;
+use super::mask::ColumnMask;
 use super::questions::Question;
 use super::totals::KEY_COLUMN;
-use super::{StateSpec, footprints, recorded_tables};
+use super::{StateSpec, footprints, recorded_tables, rows};
 use crate::evidence::History;
 use crate::evidence::event::PlannedEvent;
 use crate::evidence::event::table::{Row, Table, TableKind};
@@ -82,7 +83,8 @@ impl<'a> Burst<'a> {
 impl StateSpec {
     /// A copy that leaves out what depends on batching in this burst.
     pub(crate) fn learn_from(&self, burst: &Burst<'_>) -> Self {
-        let mut plain = self.clone();
+        // A burst has no bad message, whichever scenario learns from it.
+        let mut plain = self.without_allowances();
         plain.learned.batching = Batching::default();
         let compared = burst.tables.iter().filter(|table| table.writes > 0 && !self.ignores(table));
         let tables = Vec::from_iter(compared.map(|table| Versions::new(&plain, burst, table)));
@@ -112,8 +114,9 @@ impl StateSpec {
             }
             batching.dependences.extend(dependence.map(|dependence| (label, dependence)));
         }
-        plain.learned.batching = batching;
-        plain
+        let mut spec = self.clone();
+        spec.learned.batching = batching;
+        spec
     }
 }
 
@@ -228,10 +231,14 @@ impl<'a> Versions<'a> {
         versions
     }
 
-    fn has_same_rows(&self, [actual, first, second]: &[Table; 3]) -> bool {
-        let mask = ColumnMask::of(first, second, &self.spec.ignore);
-        let differences = mask.differences(actual, [first, second], self.burst.references[0]);
-        differences.is_ok_and(|differences| differences.is_empty())
+    /// `None` if the references disagree. Times are left out, because a burst may still be running.
+    fn differences(&self, versions: &[Table; 3]) -> Option<Vec<Difference>> {
+        let workload = self.burst.references[0];
+        self.spec.compare_snapshot(versions, [None; 3], workload).into_result().ok()
+    }
+
+    fn has_same_rows(&self, versions: &[Table; 3]) -> bool {
+        self.differences(versions).is_some_and(|differences| differences.is_empty())
     }
 
     /// Whether it has a row with the id of each event that has one in the serial run.

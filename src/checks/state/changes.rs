@@ -1,21 +1,28 @@
-//! Lists the rows in which a run differs from its fault-free runs, as data for reports. The verdict
-//! comes from `StateSpec::compare`, which makes the same comparison.
+//! Lists the rows in which a run differs from its fault-free runs, as data for reports. They come
+//! from the same comparison as the verdict.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-use super::ignored::IgnoreReason;
-use super::{StateSpec, order};
+use super::StateSpec;
+use super::baseline::IgnoreReason;
+use super::comparison::{Comparison, RunComparison};
+use super::incomparable::Incomparable;
+use super::rules::{Rule, RuledDifference, Ruling};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::decision::{Decision, Finish};
 use crate::evidence::event::table::TableKind;
+use crate::evidence::secrets::digests_in;
+use crate::names::setting_names::SettingNames;
 
 /// How the final state of a run differs from that of its fault-free runs.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct StateChanges {
     /// Every table that a run wrote to and that is not ignored, even if it has no changes.
     pub(crate) tables: Vec<TableChanges>,
+    /// The differences of the judged tables that a rule has matched.
+    pub(crate) ruled: Vec<RuledChange>,
     /// The tables and columns that were not compared.
     pub(crate) ignored: Vec<(String, IgnoreReason)>,
     /// The columns that were compared with a tolerance.
@@ -38,6 +45,14 @@ pub(crate) struct TableChanges {
     /// Whether the run wrote to it less or more often than both fault-free runs.
     pub(crate) writes: Ordering,
     pub(crate) rows: Vec<RowChange>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct RuledChange {
+    pub(crate) table: String,
+    pub(crate) kind: TableKind,
+    pub(crate) rule: &'static Rule,
+    pub(crate) change: RowChange,
 }
 
 impl TableChanges {
@@ -79,63 +94,101 @@ pub(crate) struct FieldChange {
     pub(crate) actual: String,
 }
 
+impl RowChange {
+    /// The values that a finding shows of it.
+    pub(super) fn shown_values(&self) -> Vec<&String> {
+        match self {
+            Self::Count { fields, .. } => fields.iter().collect(),
+            Self::Value { key, column, expected, actual, .. } => {
+                vec![column, key, actual, expected]
+            }
+        }
+    }
+
+    /// Those of them that are concealed.
+    pub(super) fn shown_digests(&self) -> impl Iterator<Item = &str> {
+        self.shown_values().into_iter().flat_map(|value| digests_in(value))
+    }
+}
+
 impl StateSpec {
-    /// Takes the same histories as [`Self::compare`]. A table that cannot be compared, or that
-    /// another legal delivery order explains, has no changes.
+    /// Takes the same histories as [`Self::compare`].
     pub(crate) fn changes(
         &self,
         history: &History,
-        references: [&History; 2],
+        [first, second]: [&History; 2],
         is_ordered: bool,
     ) -> StateChanges {
-        let diverted = self.diverted(history, references[0]);
+        let comparison = self.compare_run([history, first, second], is_ordered, SettingNames::KEYS);
+        let RunComparison { run, tables, ignored_tables } = comparison;
         let is_polling = |event: &Event| matches!(event, Event::StillPolling { .. });
         let has_passed_due_time = |event: &Event| {
             matches!(event, Event::Decided(Decision::Finished(Finish::DueTimePassed { .. })))
         };
         let mut changes = StateChanges {
-            dead_lettered: &diverted | &self.redriven(history),
+            dead_lettered: &run.dead_lettered | &self.redriven(history),
             was_still_polling: history.events().any(is_polling)
                 && !history.events().any(has_passed_due_time),
+            ignored: ignored_tables
+                .into_iter()
+                .map(|name| (name, IgnoreReason::Requested))
+                .collect(),
             ..StateChanges::default()
         };
-        let histories = [history, references[0], references[1]];
-        let is_ordered = order::is_same_order(histories, is_ordered);
-        for versions in self.written_tables(histories) {
-            let [table, first, second] = &versions;
-            if self.ignores(first) {
-                changes.ignored.push((first.label(), IgnoreReason::Requested));
-                continue;
+        for comparison in &tables {
+            let table = self.table_changes(comparison);
+            if table.is_judged && table.is_written_without_faults {
+                changes.ignored.extend(comparison.ignored(self));
+                changes.timed.extend(comparison.timed());
             }
-            let comparison = self.witnessed_comparison(&versions, histories);
-            let is_judged = self.judges(first);
-            let is_written_without_faults = first.writes > 0 || second.writes > 0;
-            if is_judged && is_written_without_faults {
-                changes.ignored.extend(self.with_reasons(comparison.ignored, &versions));
-                changes.timed.extend(comparison.timed);
+            if table.is_judged {
+                changes.add_rulings(&table, &comparison.differences);
             }
-            let mut differences = comparison.differences.unwrap_or_default();
-            if !is_ordered && self.may_be_reordering(table, first, &differences) {
-                changes.order_dependent.extend(is_judged.then(|| first.label()));
-                differences.clear();
-            }
-            let rows = Vec::from_iter(differences.into_iter().map(|one| one.change));
-            let writes = if self.learned.batching.varies_writes(first) || self.is_table_topic(first)
-            {
-                direction_of_sums(&rows)
-            } else {
-                compare_with_both(table.writes, [first.writes, second.writes])
-            };
-            changes.tables.push(TableChanges {
-                name: first.label(),
-                kind: first.kind,
-                is_judged,
-                is_written_without_faults,
-                writes,
-                rows,
-            });
+            changes.tables.push(table);
         }
         changes
+    }
+
+    /// A table has no changed rows if it cannot be compared, or if rules explain them.
+    pub(super) fn table_changes(&self, comparison: &Comparison<'_>) -> TableChanges {
+        let [table, first, second] = &*comparison.versions;
+        let has_expected_row = |ruled: &&RuledDifference| !matches!(&ruled.ruling, Ruling::Undecided(reason) if reason.lacks_expected_rows());
+        let shown = comparison.unexplained().filter(has_expected_row);
+        let rows = Vec::from_iter(shown.map(|ruled| ruled.difference.change.clone()));
+        let writes = if self.learned.batching.varies_writes(first) || self.is_table_topic(first) {
+            direction_of_sums(&rows)
+        } else {
+            compare_with_both(table.writes, [first.writes, second.writes])
+        };
+        TableChanges {
+            name: first.label(),
+            kind: first.kind,
+            is_judged: self.judges(first),
+            is_written_without_faults: first.writes > 0 || second.writes > 0,
+            writes,
+            rows,
+        }
+    }
+}
+
+impl StateChanges {
+    fn add_rulings(&mut self, table: &TableChanges, differences: &[RuledDifference]) {
+        for RuledDifference { difference, rule, .. } in differences {
+            let Some(rule) = *rule else { continue };
+            let change = difference.change.clone();
+            self.ruled.push(RuledChange {
+                table: table.name.clone(),
+                kind: table.kind,
+                rule,
+                change,
+            });
+        }
+        let is_order_dependent = |ruled: &RuledDifference| {
+            matches!(ruled.ruling, Ruling::Undecided(Incomparable::OrderDependent { .. }))
+        };
+        if differences.iter().any(is_order_dependent) {
+            self.order_dependent.push(table.name.clone());
+        }
     }
 }
 

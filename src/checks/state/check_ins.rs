@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::footprints;
 use super::questions::Question;
+use super::rules::Case;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::{Table, TableKind, events_in};
@@ -55,6 +56,12 @@ pub(crate) fn tables(serial: &History) -> BTreeSet<String> {
     candidates.filter(is_check_in).cloned().collect()
 }
 
+pub(super) fn questions(case: &Case<'_>) -> Option<BTreeSet<Question>> {
+    // A question would keep a negative control from being caught.
+    let run = case.facts.finished.filter(|_| case.spec.withheld.is_none())?;
+    Some(BTreeSet::from([question(case.table.versions, run.histories)?]))
+}
+
 /// Takes a table that differs, and a run with its two references.
 pub(super) fn question(versions: &[Table; 3], histories: [&History; 3]) -> Option<Question> {
     let label = versions[0].label();
@@ -68,7 +75,7 @@ pub(super) fn question(versions: &[Table; 3], histories: [&History; 3]) -> Optio
 #[cfg(test)]
 mod tests {
     use super::super::tests::{history_from, table};
-    use super::super::unfinished_work::tests::ask;
+    use super::super::undeclared_dlq::tests::ask;
     use super::*;
     use crate::evidence::event::footprint::{Footprint, TableFootprint};
 

@@ -1,76 +1,172 @@
-//! Compares one table of a run with the same table in both fault-free runs.
+//! The one comparison of a run with its fault-free runs. It learns the baseline of each table,
+//! finds its differences, and applies the rules to them.
+//!
+//! The verdict and the reports compare a finished run. Waiting and redaction compare single tables
+//! of a run that has no history yet, so the rules that need one do not apply there.
 
-use std::collections::BTreeSet;
+use std::borrow::Cow;
 
-use super::diff::{ColumnMask, Difference, rows};
+use super::bad_message::BadMessage;
+use super::baseline::{Baseline, IgnoreReason, Periods};
+use super::diff::Difference;
 use super::incomparable::Incomparable;
-use super::metadata::is_delivery_metadata;
-use super::timed_columns::{self, Snapshot};
-use super::times::{RunPeriod, SLACK_MS};
+use super::rules::{self, FinishedRun, RuledDifference, Ruling, RunFacts};
+use super::times::RunPeriod;
+use super::{StateSpec, order};
 use crate::evidence::History;
 use crate::evidence::event::table::Table;
-use crate::evidence::secrets::digests_in;
+use crate::names::setting_names::SettingNames;
 
-pub(super) struct Comparison {
-    /// An error if the fault-free runs do not agree on a state.
-    pub(super) differences: Result<Vec<Difference>, Incomparable>,
-    /// Columns whose values were not compared, as `table.column`.
-    pub(super) ignored: Vec<String>,
-    /// Columns that were compared with a tolerance.
-    pub(super) timed: Vec<String>,
+/// The comparison of one table.
+pub(super) struct Comparison<'a> {
+    /// The table in the run, and then in its two references.
+    pub(super) versions: Cow<'a, [Table; 3]>,
+    pub(super) baseline: Baseline,
+    pub(super) differences: Vec<RuledDifference>,
+    /// Set if the fault-free runs do not agree on a state.
+    pub(super) obstacle: Option<Incomparable>,
 }
 
-impl Comparison {
-    /// Both arrays hold the run first, and then its two references.
-    pub(super) fn of(tables: &[Table; 3], histories: [&History; 3], ignore: &[String]) -> Self {
-        Self::with_periods(tables, histories.map(RunPeriod::of), histories[0], ignore)
+/// The comparison of every table that a finished run or its references wrote to.
+pub(super) struct RunComparison<'a> {
+    pub(super) run: FinishedRun<'a>,
+    /// Without the ignored ones.
+    pub(super) tables: Vec<Comparison<'static>>,
+    pub(super) ignored_tables: Vec<String>,
+}
+
+impl<'a> Comparison<'a> {
+    /// No rule has been applied to its differences yet.
+    fn new(
+        spec: &StateSpec,
+        versions: Cow<'a, [Table; 3]>,
+        periods: Periods,
+        workload: &History,
+    ) -> Self {
+        let baseline = Baseline::learn(spec, &versions, periods);
+        let (differences, obstacle) = match baseline.differences(&versions, periods, workload) {
+            Ok(differences) => (differences, None),
+            Err(reason) => (Vec::new(), Some(reason)),
+        };
+        let differences = differences.into_iter().map(RuledDifference::open).collect();
+        Self { versions, baseline, differences, obstacle }
     }
 
-    /// For a run whose history is not complete. `workload` supplies the amounts of its events.
-    pub(super) fn with_periods(
-        tables: &[Table; 3],
-        periods: [Option<RunPeriod>; 3],
+    /// The table in the first reference.
+    pub(super) fn expected(&self) -> &Table {
+        &self.versions[1]
+    }
+
+    /// The differences that keep the table from passing.
+    pub(super) fn unexplained(&self) -> impl Iterator<Item = &RuledDifference> {
+        self.differences.iter().filter(|one| !one.ruling.allows_pass())
+    }
+
+    /// The unexplained differences, or why they show nothing.
+    pub(super) fn into_result(self) -> Result<Vec<Difference>, Incomparable> {
+        let mut failures = Vec::new();
+        for RuledDifference { difference, ruling, .. } in self.differences {
+            match ruling {
+                Ruling::Undecided(reason) => return Err(reason),
+                Ruling::Fails | Ruling::Asks(_) => failures.push(difference),
+                Ruling::Excused | Ruling::Risk => {}
+            }
+        }
+        self.obstacle.map_or(Ok(failures), Err)
+    }
+
+    /// The columns that were left out, and the table if that was left out whole.
+    pub(super) fn ignored(&self, spec: &StateSpec) -> Vec<(String, IgnoreReason)> {
+        let mut ignored = self.baseline.ignored_columns(spec, &self.versions);
+        ignored.retain(|(name, _)| !spec.learned.testimony.has_compared(self.expected(), name));
+        let batched = spec.learned.batching.left_out_of(self.expected());
+        ignored.extend(batched.into_iter().map(|name| (name, IgnoreReason::Batching)));
+        ignored
+    }
+
+    /// The columns that were compared with a tolerance.
+    pub(super) fn timed(&self) -> Vec<String> {
+        self.baseline.timed_columns(self.expected())
+    }
+}
+
+impl StateSpec {
+    /// Compares one table without the history of its run. `workload` is any history with the same
+    /// events.
+    pub(super) fn compare_snapshot<'a>(
+        &self,
+        versions: &'a [Table; 3],
+        periods: Periods,
         workload: &History,
-        ignore: &[String],
-    ) -> Self {
-        let [actual, first, second] = tables;
-        let mask = ColumnMask::of(first, second, ignore);
-        let mut differences = mask.differences(actual, [first, second], workload);
-        let snapshot =
-            |index: usize| periods[index].map(|period| Snapshot { table: &tables[index], period });
-        let mut timed = Vec::new();
-        let mut shifted = Vec::new();
-        if differences.is_ok()
-            && let [Some(run), Some(first), Some(second)] = [0, 1, 2].map(snapshot)
-        {
-            timed = timed_columns::comparable(&mask, [first, second]);
-            for column in &timed {
-                shifted.extend(timed_columns::shifted_times(&mask, column, [run, first], SLACK_MS));
+    ) -> Comparison<'a> {
+        let mut comparison = Comparison::new(self, Cow::Borrowed(versions), periods, workload);
+        self.decide(RunFacts::default(), &mut [&mut comparison]);
+        comparison
+    }
+
+    /// Compares one table by itself, as the search for a witness and some rules do. `histories`
+    /// holds the run, and then its two references.
+    pub(super) fn compare_table<'a>(
+        &self,
+        versions: &'a [Table; 3],
+        histories: [&History; 3],
+    ) -> Comparison<'a> {
+        let [history, ..] = histories;
+        let periods = histories.map(RunPeriod::of);
+        let mut comparison = Comparison::new(self, Cow::Borrowed(versions), periods, history);
+        let bad_message = BadMessage::of(self, histories);
+        let facts = RunFacts { bad_message: bad_message.as_ref(), finished: None };
+        self.decide(facts, &mut [&mut comparison]);
+        comparison
+    }
+
+    /// `is_ordered` is whether the run's broker promises to deliver in publish order.
+    pub(super) fn compare_run<'a>(
+        &self,
+        histories: [&'a History; 3],
+        is_ordered: bool,
+        names: SettingNames,
+    ) -> RunComparison<'a> {
+        let [history, ..] = histories;
+        let periods = histories.map(RunPeriod::of);
+        let mut tables = Vec::new();
+        let mut ignored_tables = Vec::new();
+        for versions in self.written_tables(histories) {
+            let [_, expected, _] = &versions;
+            if self.ignores(expected) {
+                ignored_tables.push(expected.label());
+                continue;
             }
+            let mut comparison = Comparison::new(self, Cow::Owned(versions), periods, history);
+            self.learned.testimony.replace_references(&mut comparison);
+            tables.push(comparison);
         }
-        // Two fault-free runs can agree on a random time by chance. A fault moves a time through
-        // an extra or missing write.
-        match (&mut differences, shifted.first()) {
-            (Ok(untimed), Some(shift)) if untimed.is_empty() && actual.writes == first.writes => {
-                differences = Err(Incomparable::RandomTime { difference: shift.text.clone() });
+        let run = FinishedRun {
+            histories,
+            names,
+            is_same_order: order::is_same_order(histories, is_ordered),
+            dead_lettered: &self.diverted(history, histories[1]) - &self.redriven(history),
+            stored_failures: self.stored_failures(histories),
+        };
+        let bad_message = BadMessage::of(self, histories);
+        let facts = RunFacts { bad_message: bad_message.as_ref(), finished: Some(&run) };
+        // A rule may look at the open differences of other tables, where only judged ones count.
+        let (mut judged, mut unjudged): (Vec<_>, Vec<_>) =
+            tables.iter_mut().partition(|table| self.judges(table.expected()));
+        self.decide(facts, &mut judged);
+        self.decide(facts, &mut unjudged);
+        RunComparison { run, tables, ignored_tables }
+    }
+
+    fn decide(&self, facts: RunFacts<'_>, tables: &mut [&mut Comparison<'_>]) {
+        let mut cases = Vec::from_iter(
+            tables.iter_mut().map(|table| (&*table.versions, table.differences.as_mut_slice())),
+        );
+        rules::apply(self, facts, &mut cases);
+        for table in tables {
+            if table.obstacle.is_none() && table.unexplained().next().is_none() {
+                table.obstacle = self.unsteady_column(&table.versions);
             }
-            (Ok(untimed), _) => untimed.extend(shifted),
-            (Err(_), _) => {}
-        }
-        // Reports list only the first differences, and a history discloses no more than those.
-        if let Ok(differences) = &mut differences {
-            differences.sort_by_key(|difference| digests_in(&difference.text).next().is_some());
-        }
-        let mut ignored = BTreeSet::from_iter(mask.columns().map(String::as_str));
-        ignored.retain(|column| !timed.contains(column));
-        // The fault-free runs do not show a header that only a retry adds.
-        let columns = rows(actual).iter().flat_map(|row| row.values.keys()).map(String::as_str);
-        ignored.extend(columns.filter(|column| is_delivery_metadata(actual.kind, column)));
-        let qualified = |column: &str| format!("{}.{column}", first.label());
-        Self {
-            differences,
-            ignored: ignored.into_iter().map(qualified).collect(),
-            timed: timed.iter().copied().map(qualified).collect(),
         }
     }
 }

@@ -2,7 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::diff::Difference;
+use super::incomparable::Incomparable;
+use super::rules::Case;
 use super::{StateSpec, recorded_tables};
+use crate::checks::format_ids;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::{Row, Table, TableKind, events_in};
@@ -29,7 +33,31 @@ pub(super) fn redriven_events(history: &History) -> BTreeSet<String> {
     redrives.flatten().cloned().collect()
 }
 
+/// An event that a fault has sent to the DLQ is not lost. Without a redrive, its effect cannot be
+/// checked.
+pub(super) fn awaited_redrive(difference: &Difference, case: &Case<'_>) -> Option<Incomparable> {
+    let waiting = &case.facts.finished?.dead_lettered;
+    let Difference { text, events, .. } = difference;
+    let is_explained = !waiting.is_empty()
+        && events.duplicated.is_empty()
+        && events.lost.union(&events.off_by_amount).all(|event| waiting.contains(event));
+    is_explained.then(|| Incomparable::AwaitsRedrive {
+        difference: text.clone(),
+        dead_letters: format_ids(waiting),
+    })
+}
+
 impl StateSpec {
+    /// The valid events that are in the DLQ only in this run.
+    pub(super) fn diverted(&self, history: &History, reference: &History) -> BTreeSet<String> {
+        &diverted_events(recorded_tables(history), reference) - &self.bad_events(history)
+    }
+
+    /// The valid events that needed a redrive. A bad message belongs in the DLQ.
+    pub(super) fn redriven(&self, history: &History) -> BTreeSet<String> {
+        &redriven_events(history) - &self.bad_events(history)
+    }
+
     /// Presents each of the `dead_letter_tables` like a DLQ topic, with one message for each event.
     pub(crate) fn mark_dead_letter_tables(&self, mut tables: Vec<Table>) -> Vec<Table> {
         let as_message = |event: String| Row {

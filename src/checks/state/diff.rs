@@ -1,43 +1,39 @@
-//! Compares one table with its fault-free versions, as multisets of rows.
+//! Finds the rows in which one table differs from its fault-free versions. Both are multisets of
+//! rows. Every difference is kept: `rules` decides which of them matter.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::changes::{FieldChange, RowChange};
 use super::incomparable::Incomparable;
-use super::metadata::is_delivery_metadata;
-use super::{EventAttribution, seeded};
+use super::mask::{ANY, ColumnMask, MaskedRow, RowGroups};
+use super::{rows, seeded};
 use crate::checks::format_count;
 use crate::evidence::History;
-use crate::evidence::event::table::{EVENT_COLUMN, Row, Table, TableKind, events_in, is_within};
+use crate::evidence::event::table::{Row, Table, TableKind, events_in};
 
-/// Stands for an ignored value that must still be present.
-pub(super) const ANY: &str = "(any value)";
 /// Bounds the search for the expected row that is most like an unexpected one.
 const MAX_COUNTERPARTS: usize = 20;
-
-/// A row's values by column, after masking.
-pub(super) type MaskedRow<'a> = BTreeMap<&'a str, &'a str>;
-/// A table's rows, grouped by their masked values.
-type RowGroups<'a> = BTreeMap<MaskedRow<'a>, Vec<&'a Row>>;
-/// The values that match a row with its counterpart in the other fault-free run.
-type RowId<'a> = Vec<&'a String>;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Difference {
     pub text: String,
-    pub events: EventAttribution,
+    pub events: SuspectedEvents,
     pub change: RowChange,
+    /// Whether a time is outside its tolerance, in a row that is otherwise as expected.
+    pub is_time: bool,
 }
 
-/// The columns of a table whose values are not compared.
-pub(super) struct ColumnMask {
-    kind: TableKind,
-    /// Whether each must still be set in the same rows.
-    columns: BTreeMap<String, bool>,
-}
-
-pub(super) fn rows(table: &Table) -> &[Row] {
-    table.rows.as_deref().unwrap_or_default()
+/// The events that a difference points to.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct SuspectedEvents {
+    pub lost: BTreeSet<String>,
+    pub duplicated: BTreeSet<String>,
+    /// Events whose amount equals the error in a sum. They may be either lost or duplicated.
+    pub off_by_amount: BTreeSet<String>,
+    /// Whether the rows contain the ids. Otherwise, those are of the serial run's writers.
+    pub are_named: bool,
+    /// The missing row may only have another value, which a duplicate causes too.
+    pub may_be_changed: bool,
 }
 
 /// Whether both fault-free runs have two identical messages in this output for each of its events.
@@ -69,215 +65,85 @@ pub(super) fn constant_columns(versions: &[Table; 3]) -> BTreeMap<String, Option
     constants
 }
 
-/// Identifies each row of both tables by its primary key and events, as far as those are stable.
-fn row_ids<'a>(tables: [&'a Table; 2]) -> [Vec<RowId<'a>>; 2] {
-    let ids_using = |(use_key, use_events): (bool, bool)| {
-        tables.map(|table| {
-            let id_of = |row: &'a Row| {
-                let key = table.primary_key.iter().filter(|_| use_key);
-                let events = row.events.iter().filter(|_| use_events);
-                key.filter_map(|column| row.values.get(column)).chain(events).collect()
-            };
-            rows(table).iter().map(id_of).collect::<Vec<RowId<'a>>>()
-        })
-    };
-    let mut candidates = [(true, true), (false, true), (true, false)].into_iter().map(ids_using);
-    candidates
-        .find(|[first, second]| BTreeSet::from_iter(first) == BTreeSet::from_iter(second))
-        .unwrap_or_else(|| ids_using((false, false)))
-}
-
-/// The values of each column, with the ids of their rows. Copies of a message count once.
-fn values_by_column<'a>(
-    table: &'a Table,
-    ids: &'a [RowId<'a>],
-) -> BTreeMap<&'a String, Vec<(&'a RowId<'a>, &'a String)>> {
-    let mut columns: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (row, id) in rows(table).iter().zip(ids) {
-        for (column, value) in &row.values {
-            columns.entry(column).or_default().push((id, value));
-        }
+/// The rows on which both fault-free runs agree, or `None` if they differ.
+fn expected_groups<'a>(
+    mask: &ColumnMask,
+    [first, second]: [&'a Table; 2],
+) -> Option<RowGroups<'a>> {
+    let mut groups = mask.group(first);
+    let second_groups = mask.group(second);
+    if !groups.keys().eq(second_groups.keys()) {
+        return None;
     }
-    for values in columns.values_mut() {
-        values.sort_unstable();
-        if table.kind.is_topic() {
-            values.dedup();
-        }
-    }
-    columns
-}
-
-/// The ids of the rows in which a column is set. Copies of a message count once.
-fn ids_with_value<'a>(
-    kind: TableKind,
-    values: &[(&'a RowId<'a>, &'a String)],
-) -> Vec<&'a RowId<'a>> {
-    let mut ids: Vec<_> = values.iter().map(|(id, _)| *id).collect();
-    if kind.is_topic() {
-        ids.dedup();
-    }
-    ids
-}
-
-impl ColumnMask {
-    /// Masks the ignored columns and those that differ between the two fault-free runs. Sequences
-    /// start at different values in those runs, so that includes generated keys and their uses.
-    pub fn of(first: &Table, second: &Table, ignore: &[String]) -> Self {
-        let mut mask = BTreeMap::new();
-        let kind = first.kind;
-        let ids = row_ids([first, second]);
-        let in_first = values_by_column(first, &ids[0]);
-        let in_second = values_by_column(second, &ids[1]);
-        for column in in_first.keys().chain(in_second.keys()).copied().chain(&first.clocks) {
-            match (in_first.get(column), in_second.get(column)) {
-                _ if kind.is_topic() && column == EVENT_COLUMN => {}
-                _ if is_delivery_metadata(kind, column) => {
-                    mask.insert(column.clone(), false);
-                }
-                (Some(left), Some(right)) if left == right && !first.clocks.contains(column) => {}
-                (Some(left), Some(right)) => {
-                    let same_rows = ids_with_value(kind, left) == ids_with_value(kind, right);
-                    mask.insert(column.clone(), same_rows);
-                }
-                // A JSON document whose field names vary is ignored as a whole.
-                _ => {
-                    let document = first.columns.iter().find(|parent| is_within(column, parent));
-                    mask.insert(document.unwrap_or(column).clone(), false);
-                }
-            }
-        }
-        mask.extend(ignore.iter().filter_map(|name| Some((first.resolve_selector(name)?, false))));
-        Self { kind, columns: mask }
-    }
-
-    pub fn columns(&self) -> impl Iterator<Item = &String> {
-        self.columns.keys()
-    }
-
-    pub(super) fn covers(&self, column: &str) -> bool {
-        self.must_be_set(column).is_some()
-    }
-
-    /// The masked columns that are set in the same rows in every run.
-    pub(super) fn varying_columns(&self) -> impl Iterator<Item = &str> {
-        self.columns().map(String::as_str).filter(|column| self.must_be_set(column) == Some(true))
-    }
-
-    /// `None` if the column is not masked, either itself or as part of a JSON document.
-    fn must_be_set(&self, column: &str) -> Option<bool> {
-        // The fault-free runs do not show a header that only a retry adds.
-        if is_delivery_metadata(self.kind, column) {
-            return Some(false);
-        }
-        let masks = self.columns.iter().filter(|(masked, _)| is_within(column, masked));
-        masks.map(|(_, must_be_set)| *must_be_set).min()
-    }
-
-    pub(super) fn group<'a>(&self, table: &'a Table) -> RowGroups<'a> {
-        let mut groups = RowGroups::new();
-        for row in rows(table) {
-            let values =
-                row.values.iter().filter_map(|(column, value)| match self.must_be_set(column) {
-                    None => Some((column.as_str(), value.as_str())),
-                    Some(must_be_set) => must_be_set.then_some((column.as_str(), ANY)),
-                });
-            groups.entry(values.collect()).or_default().push(row);
-        }
-        groups
-    }
-
-    /// The rows on which both fault-free runs agree, or `None` if they differ.
-    fn expected_groups<'a>(&self, [first, second]: [&'a Table; 2]) -> Option<RowGroups<'a>> {
-        let mut groups = self.group(first);
-        let second_groups = self.group(second);
-        if !groups.keys().eq(second_groups.keys()) {
+    let has_copies = always_has_copies([first, second]);
+    for (group, second_group) in groups.values_mut().zip(second_groups.values()) {
+        if !first.kind.is_topic() && group.len() != second_group.len() {
             return None;
         }
-        let has_copies = always_has_copies([first, second]);
-        for (group, second_group) in groups.values_mut().zip(second_groups.values()) {
-            if !first.kind.is_topic() && group.len() != second_group.len() {
-                return None;
-            }
-            if has_copies {
-                let mut seen = BTreeSet::new();
-                group.retain(|&row| {
-                    row.events.is_empty() || seen.insert((&row.events, &row.values))
-                });
-            }
-            group.truncate(second_group.len());
+        if has_copies {
+            let mut seen = BTreeSet::new();
+            group.retain(|&row| row.events.is_empty() || seen.insert((&row.events, &row.values)));
         }
-        Some(groups)
+        group.truncate(second_group.len());
     }
+    Some(groups)
+}
 
-    /// The differences from the fault-free state, or why there is no such state.
-    pub fn differences(
-        &self,
-        table: &Table,
-        [first, second]: [&Table; 2],
-        history: &History,
-    ) -> Result<Vec<Difference>, Incomparable> {
-        if seeded::has_seed([table, first, second]) {
-            return seeded::compare_sizes([table, first, second]);
-        }
-        let label = first.label();
-        if [table, first, second].iter().any(|version| version.rows.is_none()) {
-            return Err(Incomparable::TooLarge { label });
-        }
-        let Some(expected) = self.expected_groups([first, second]) else {
-            return Err(Incomparable::Unstable { label });
-        };
-        let actual = self.group(table);
-        let mut extra: BTreeMap<_, _> =
-            actual.iter().filter(|&(values, _)| !expected.contains_key(values)).collect();
-        // Topics are at-least-once: further copies of a message are no difference.
-        let is_topic = first.kind.is_topic();
-        let copies = |group: &[&Row]| if is_topic { 1 } else { group.len() };
-        let mut extra_by_identity: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for (&values, &group) in extra.iter().rev() {
-            if let Some(key) = identity(first, values, group[0]) {
-                extra_by_identity.entry((key, copies(group))).or_default().push((values, group));
-            }
-        }
-        let has_unidentified_extra =
-            extra.iter().any(|(values, group)| identity(first, values, group[0]).is_none());
-        let mut differences = Vec::new();
-        for (values, expected_rows) in &expected {
-            let actual_rows = actual.get(values).map_or(&[][..], Vec::as_slice);
-            let count = expected_rows.len();
-            if actual_rows.len() == count || is_topic && actual_rows.len() > count {
-                continue;
-            }
-            // A missing row and an extra one with the same identity are one changed row.
-            if actual_rows.is_empty()
-                && let Some(key) = identity(first, values, expected_rows[0])
-                && let Some(candidates) =
-                    extra_by_identity.get_mut(&(key.clone(), copies(expected_rows)))
-                && let Some((changed, group)) = candidates.pop()
-            {
-                extra.remove(changed);
-                differences.extend(changed_columns(
-                    &label,
-                    &key,
-                    [changed, values],
-                    [group, expected_rows],
-                    history,
-                ));
-            } else {
-                let mut difference = wrong_count(first, values, actual_rows, expected_rows);
-                difference.events.may_be_changed =
-                    has_unidentified_extra && identity(first, values, expected_rows[0]).is_none();
-                differences.push(difference);
-            }
-        }
-        // A fault may send any event to the DLQ, but a copy of an expected dead letter must match.
-        if first.kind == TableKind::Dlq {
-            let expected_events: BTreeSet<&String> =
-                rows(first).iter().flat_map(|row| &row.events).collect();
-            extra.retain(|_, group| group[0].events.iter().any(|id| expected_events.contains(id)));
-        }
-        differences.extend(unexpected_rows(first, extra, [&actual, &expected]));
-        Ok(differences)
+/// The differences from the fault-free state, or why there is no such state. `workload` supplies
+/// the amounts of the events.
+pub(super) fn differences(
+    mask: &ColumnMask,
+    [table, first, second]: &[Table; 3],
+    workload: &History,
+) -> Result<Vec<Difference>, Incomparable> {
+    if seeded::has_seed([table, first, second]) {
+        return seeded::compare_sizes([table, first, second]);
     }
+    let label = first.label();
+    if [table, first, second].iter().any(|version| version.rows.is_none()) {
+        return Err(Incomparable::TooLarge { label });
+    }
+    let Some(expected) = expected_groups(mask, [first, second]) else {
+        return Err(Incomparable::Unstable { label });
+    };
+    let actual = mask.group(table);
+    let mut extra: BTreeMap<_, _> =
+        actual.iter().filter(|&(values, _)| !expected.contains_key(values)).collect();
+    // A changed message is still one message, however many copies it has.
+    let copies = |group: &[&Row]| if first.kind.is_topic() { 1 } else { group.len() };
+    let mut extra_by_identity: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (&values, &group) in extra.iter().rev() {
+        if let Some(key) = identity(first, values, group[0]) {
+            extra_by_identity.entry((key, copies(group))).or_default().push((values, group));
+        }
+    }
+    let has_unidentified_extra =
+        extra.iter().any(|(values, group)| identity(first, values, group[0]).is_none());
+    let mut differences = Vec::new();
+    for (values, expected_rows) in &expected {
+        let actual_rows = actual.get(values).map_or(&[][..], Vec::as_slice);
+        if actual_rows.len() == expected_rows.len() {
+            continue;
+        }
+        // A missing row and an extra one with the same identity are one changed row.
+        if actual_rows.is_empty()
+            && let Some(key) = identity(first, values, expected_rows[0])
+            && let Some(candidates) =
+                extra_by_identity.get_mut(&(key.clone(), copies(expected_rows)))
+            && let Some((changed, group)) = candidates.pop()
+        {
+            extra.remove(changed);
+            let rows = [group.as_slice(), expected_rows];
+            differences.extend(changed_columns(&label, &key, [changed, values], rows, workload));
+        } else {
+            let mut difference = wrong_count(first, values, actual_rows, expected_rows);
+            difference.events.may_be_changed =
+                has_unidentified_extra && identity(first, values, expected_rows[0]).is_none();
+            differences.push(difference);
+        }
+    }
+    differences.extend(unexpected_rows(first, extra, [&actual, &expected]));
+    Ok(differences)
 }
 
 /// Compares each row with the expected ones of its events, or else with the missing ones.
@@ -359,7 +225,7 @@ fn wrong_count(
         expected.len(),
         writers_suffix(actual)
     );
-    let mut events = EventAttribution::default();
+    let mut events = SuspectedEvents::default();
     let ids = if actual.len() < expected.len() { &mut events.lost } else { &mut events.duplicated };
     ids.extend(expected.iter().flat_map(|row| row.events.iter().cloned()));
     // Rows that differ only in a generated id belong to several events.
@@ -368,12 +234,14 @@ fn wrong_count(
     ids.retain(|id| count(actual, id) != count(expected, id));
     let all_rows = actual.iter().chain(expected);
     let mut row_events: BTreeSet<String> = all_rows.flat_map(|row| &row.events).cloned().collect();
+    let are_named = !row_events.is_empty();
     // Of equal rows that several events wrote, any one may be the missing or repeated one.
     let owners = owners_of(expected);
-    if row_events.is_empty() && owners.len() == 1 {
+    if !are_named && owners.len() == 1 {
         ids.clone_from(&owners);
         row_events = owners;
     }
+    events.are_named = are_named;
     let change = RowChange::Count {
         fields,
         events: row_events,
@@ -381,7 +249,7 @@ fn wrong_count(
         actual: actual.len(),
         differing: Vec::new(),
     };
-    Difference { text, events, change }
+    Difference { text, events, change, is_time: false }
 }
 
 /// One difference per changed column. Amounts are distinct, so one identifies its event.
@@ -397,7 +265,7 @@ fn changed_columns(
         let FieldChange { column, expected: expected_value, actual: actual_value } = field;
         let mut text =
             format!("{label}.{column} for {key} is {actual_value}, expected {expected_value}");
-        let mut events = EventAttribution::default();
+        let mut events = SuspectedEvents::default();
         if let Ok(actual_sum) = actual_value.parse::<i64>()
             && let Ok(expected_sum) = expected_value.parse::<i64>()
             && let Some(event) =
@@ -415,7 +283,7 @@ fn changed_columns(
             off_by_event: events.off_by_amount.first().cloned(),
             owners: owners_of(expected_rows),
         };
-        differences.push(Difference { text, events, change });
+        differences.push(Difference { text, events, change, is_time: false });
     }
     differences
 }
@@ -429,34 +297,4 @@ fn events_by_amount(history: &History) -> BTreeMap<u64, String> {
         }
     }
     events
-}
-
-/// Whether another order alone explains the differences: the same number of rows, changed the same
-/// number of times.
-pub(super) fn is_reordering(table: &Table, reference: &Table, differences: &[Difference]) -> bool {
-    if differences.is_empty() {
-        return false;
-    }
-    if table.kind.is_topic() {
-        return are_only_replaced(differences);
-    }
-    table.writes == reference.writes
-        && rows(table).len() == rows(reference).len()
-        && differences.iter().all(|difference| difference.events.duplicated.is_empty())
-}
-
-/// Whether each differing message stands in place of an expected one. Messages without an event id
-/// cannot be paired, so they are only counted.
-fn are_only_replaced(differences: &[Difference]) -> bool {
-    let mut missing = 0;
-    let mut unexpected = 0;
-    for difference in differences {
-        match &difference.change {
-            RowChange::Value { .. } => {}
-            RowChange::Count { events, .. } if !events.is_empty() => return false,
-            RowChange::Count { expected: 0, .. } => unexpected += 1,
-            RowChange::Count { .. } => missing += 1,
-        }
-    }
-    missing == unexpected
 }

@@ -7,11 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::changes::RowChange;
-use super::comparison::Comparison;
-use super::diff::{ColumnMask, Difference, rows};
+use super::mask::ColumnMask;
 use super::times::{RunPeriod, TimedValue, keep_only_times};
 use super::versions::version_among;
-use super::{StateSpec, data_keys, recorded_tables, unfinished_reason};
+use super::{StateSpec, data_keys, recorded_tables, rows, unfinished_reason};
 use crate::checks::finding::MAX_LISTED;
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind};
@@ -116,11 +115,9 @@ impl Disclosure<'_> {
         let mut needed = self.varying_times(&versions);
         versions[0].disclosed.clone_from(&needed);
         restore(&mut versions);
-        for text in self.shown_texts(&versions) {
-            for concealed in digests_in(&text) {
-                let Some(original) = self.original(concealed) else { continue };
-                needed.insert(concealed.to_owned(), original.show());
-            }
+        for concealed in self.shown_digests(&versions) {
+            let Some(original) = self.original(&concealed) else { continue };
+            needed.insert(concealed, original.show());
         }
         needed
     }
@@ -150,50 +147,45 @@ impl Disclosure<'_> {
         times
     }
 
-    /// The sentences, or parts of them, that must be readable.
-    fn shown_texts(&self, versions: &[Table; 3]) -> Vec<String> {
+    /// The values that a finding can show, or that identify an event.
+    fn shown_digests(&self, versions: &[Table; 3]) -> Vec<String> {
         let [first, second] = self.references;
         let periods = [Some(self.period()), RunPeriod::of(first), RunPeriod::of(second)];
-        let comparison = Comparison::with_periods(versions, periods, first, &self.spec.ignore);
-        let mut differences = match comparison.differences {
-            Ok(differences) => differences,
-            Err(_) if self.is_control => return Vec::new(),
-            Err(reason) => return vec![reason.to_string()],
-        };
-        let mut texts: Vec<String> =
-            differences.iter().filter_map(|difference| self.changed_sum(difference)).collect();
+        let comparison = self.spec.compare_snapshot(versions, periods, first);
+        let mut changes =
+            Vec::from_iter(comparison.unexplained().map(|one| &one.difference.change));
+        let mut digests =
+            Vec::from_iter(changes.iter().flat_map(|change| self.changed_sum(change)));
         if !self.is_control {
             // The order of digests is random, but a report should list the same rows in every run.
-            differences.sort_by_cached_key(|difference| self.with_originals(&difference.text));
-            for listed in differences.into_iter().take(MAX_LISTED) {
-                if let RowChange::Count { differing, .. } = listed.change {
-                    texts.extend(
-                        differing.into_iter().flat_map(|field| [field.column, field.expected]),
-                    );
+            changes.sort_by_cached_key(|change| self.sort_key(change));
+            for listed in changes.into_iter().take(MAX_LISTED) {
+                digests.extend(listed.shown_digests());
+                if let RowChange::Count { differing, .. } = listed {
+                    let texts = differing.iter().flat_map(|field| [&field.column, &field.expected]);
+                    digests.extend(texts.flat_map(|text| digests_in(text)));
                 }
-                texts.push(listed.text);
             }
         }
-        texts
+        digests.into_iter().map(str::to_owned).collect()
     }
 
-    fn with_originals(&self, text: &str) -> String {
-        let mut readable = text.to_owned();
-        for concealed in digests_in(text) {
-            if let Some(original) = self.original(concealed) {
-                readable = readable.replace(concealed, &original.value);
-            }
-        }
-        readable
+    /// The shown values of a change, as the service wrote them.
+    fn sort_key(&self, change: &RowChange) -> Vec<String> {
+        let readable = |value: &String| {
+            let known = digests_in(value).filter_map(|one| Some((one, self.original(one)?)));
+            known.fold(value.clone(), |text, (one, original)| text.replace(one, &original.value))
+        };
+        change.shown_values().into_iter().map(readable).collect()
     }
 
     /// The two values of a changed number. Their difference identifies the affected event.
-    fn changed_sum(&self, difference: &Difference) -> Option<String> {
-        let RowChange::Value { expected, actual, .. } = &difference.change else { return None };
+    fn changed_sum<'c>(&self, change: &'c RowChange) -> Vec<&'c str> {
+        let RowChange::Value { expected, actual, .. } = change else { return Vec::new() };
         let is_number = |concealed: &str| {
             self.original(concealed).is_some_and(|original| original.value.parse::<i64>().is_ok())
         };
-        (is_number(expected) && is_number(actual)).then(|| format!("{expected} {actual}"))
+        if is_number(expected) && is_number(actual) { vec![expected, actual] } else { Vec::new() }
     }
 }
 

@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::diff::{ColumnMask, MaskedRow, always_has_copies, changed_fields};
+use super::diff::{always_has_copies, changed_fields};
 use super::failed_requests::sent_requests;
+use super::mask::{ColumnMask, MaskedRow};
 use super::questions::Question;
 use super::risks::Risk;
 use super::{StateSpec, has_copied_output};

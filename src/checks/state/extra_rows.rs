@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::diff::ColumnMask;
+use super::mask::ColumnMask;
 use super::{StateSpec, recorded_tables, seeded};
 use crate::evidence::History;
 use crate::evidence::event::table::{Row, Table};

@@ -7,8 +7,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use super::diff::rows;
-use super::{EventAttribution, StateSpec, recorded_tables, version_in};
+use super::{EventAttribution, StateSpec, recorded_tables, rows, version_in};
 use crate::checks::{Examination, FindingResult, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::request::SentRequest;

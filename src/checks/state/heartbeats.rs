@@ -3,9 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::StateSpec;
-use super::diff::rows;
 use super::times::{RunPeriod, SLACK_MS, TimedValue};
+use super::{StateSpec, rows};
 use crate::evidence::event::table::{REFERENCED_EVENT_SUFFIX, Row, Table, TableKind, is_within};
 
 /// The writes to a unit's tables. Each counts as work, unless two snapshots show otherwise.

@@ -16,10 +16,12 @@ pub(crate) enum Incomparable {
     UnstableAtScale { label: String, column: String },
     #[error("{label} {obstacle}; seed it with at most {} rows", Seed::THRESHOLD)]
     Seeded { label: String, obstacle: SeedObstacle },
-    #[error("{difference}, but the table had no extra write, so the time may be random")]
-    RandomTime { difference: String },
     #[error("events took turns with their transactions, and no serial run gives the rows of {0}")]
     Interleaved(String),
+    #[error("the state depends on the delivery order, which is not guaranteed: {difference}")]
+    OrderDependent { difference: String },
+    #[error("{difference}, but the DLQ holds {dead_letters} for a redrive")]
+    AwaitsRedrive { difference: String, dead_letters: String },
     #[error("the service {0}")]
     GaveUp(GiveUp),
     #[error("{difference}, but a job may be pending in {table}: {advice}")]
@@ -29,6 +31,28 @@ pub(crate) enum Incomparable {
          a value that this event changes and that is not ignored, or add it to {setting}"
     )]
     UnprovenSource { name: String, withheld: String, setting: &'static str },
+}
+
+impl Incomparable {
+    /// Whether the service may still have been at work, so that no table is final.
+    pub(super) fn is_unfinished_run(&self) -> bool {
+        matches!(self, Self::GaveUp(_) | Self::PendingJob { .. })
+    }
+
+    /// Whether no run shows what the rows should be, so that a diff of them would mislead.
+    pub(super) fn lacks_expected_rows(&self) -> bool {
+        matches!(self, Self::Interleaved(_) | Self::OrderDependent { .. })
+    }
+
+    pub(super) fn is_cured_by_ignoring(&self) -> bool {
+        matches!(
+            self,
+            Self::TooLarge { .. }
+                | Self::Unstable { .. }
+                | Self::UnstableAtScale { .. }
+                | Self::Interleaved(_)
+        )
+    }
 }
 
 /// Why the changes of three runs to a seeded table cannot be compared.

@@ -1,11 +1,13 @@
 //! Finds the effects for which a run may have ended too soon: rows, messages and HTTP calls. The
 //! evidence is their timing in the other runs.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::attempts::has_fault;
 use super::questions::Question;
-use super::{StateSpec, WrongTable, check_ins, footprints};
+use super::rules::{Case, OpenTable};
+use super::{StateSpec, check_ins, footprints};
 use crate::completion::limits::{BRIEF_REST, PAUSE_PERCENT};
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind, events_in};
@@ -15,26 +17,25 @@ use crate::names::interaction::{Interaction, Operation};
 /// Reads when a run wrote a table. `None` if those writes cannot count as late.
 type WriteTimes = fn(&History, &Table) -> Option<Vec<u64>>;
 
-impl StateSpec {
-    /// Takes a run and its two references. `None` unless late effects can explain every table.
-    pub(super) fn late_effect_questions(
-        &self,
-        wrong: &[WrongTable],
-        histories: [&History; 3],
-    ) -> Option<Vec<Question>> {
-        let mut questions = Vec::new();
-        for (versions, _) in wrong {
-            if let Some(delay) = self.unawaited_delay(versions, histories, effect_times) {
-                let settle_s = (delay * PAUSE_PERCENT / 100).as_secs();
-                questions.push(Question::LateWrites { table: versions[0].label(), settle_s });
-            } else {
-                // An outbox gets its rows at once, but differs until the late relay marks them.
-                self.unawaited_delay(versions, histories, mark_times)?;
-            }
+/// `None` unless late effects can explain every open table. Only a new run can use the answer.
+pub(super) fn questions(case: &Case<'_>) -> Option<BTreeSet<Question>> {
+    let spec = case.spec;
+    // A negative control lacks its event for good.
+    let histories = case.facts.finished.filter(|_| spec.withheld.is_none())?.histories;
+    let mut questions = BTreeSet::new();
+    for OpenTable { versions, .. } in case.open_tables {
+        if let Some(delay) = spec.unawaited_delay(versions, histories, effect_times) {
+            let settle_s = (delay * PAUSE_PERCENT / 100).as_secs();
+            questions.insert(Question::LateWrites { table: versions[0].label(), settle_s });
+        } else {
+            // An outbox gets its rows at once, but differs until the late relay marks them.
+            spec.unawaited_delay(versions, histories, mark_times)?;
         }
-        (!questions.is_empty()).then_some(questions)
     }
+    (!questions.is_empty()).then_some(questions)
+}
 
+impl StateSpec {
     /// The delay or period of a table's writes, if the run with the fewest ended sooner.
     fn unawaited_delay(
         &self,
@@ -212,7 +213,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::super::tests::table;
-    use super::super::unfinished_work::tests::ask;
+    use super::super::undeclared_dlq::tests::ask;
     use super::*;
     use crate::evidence::event::table::TableKind::{Database, Http, Output, Probe};
 

@@ -1,8 +1,13 @@
 //! Check `state`: faults do not change the final state of a service. The state is compared with two
 //! serial runs, called references, which also show the columns that vary without a fault.
+//!
+//! `comparison` learns a `baseline` for each table, finds its differences with `diff`, and applies
+//! the `rules` to them. `outcome` turns their rulings into the finding, and `changes` into data for
+//! the reports.
 
 mod attempts;
 mod bad_message;
+pub(crate) mod baseline;
 pub(crate) mod batching;
 pub(crate) mod changes;
 pub(crate) mod check_ins;
@@ -20,15 +25,16 @@ mod extra_rows;
 pub(crate) mod failed_requests;
 pub(crate) mod footprints;
 pub(crate) mod heartbeats;
-pub(crate) mod ignored;
 mod incomparable;
 mod kinds;
 mod late_effects;
+mod mask;
 #[cfg(test)]
 mod message_tests;
 mod metadata;
 mod offset_columns;
 pub(crate) mod order;
+mod outcome;
 pub(crate) mod ownership;
 pub(crate) mod pending;
 pub(crate) mod questions;
@@ -37,6 +43,7 @@ mod references;
 #[cfg(test)]
 mod request_tests;
 pub(crate) mod risks;
+pub(crate) mod rules;
 mod scale;
 mod seeded;
 #[cfg(test)]
@@ -51,8 +58,9 @@ mod table_topics;
 mod tests;
 mod timed_columns;
 mod times;
+mod topics;
 pub(crate) mod totals;
-mod unfinished_work;
+mod undeclared_dlq;
 mod vanished;
 mod versions;
 pub(crate) mod warnings;
@@ -64,7 +72,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use self::batching::Batching;
-use self::diff::{Difference, rows};
+use self::comparison::RunComparison;
 use self::questions::Question;
 use self::races::Schedule;
 use self::races::free_run::Testimony;
@@ -73,12 +81,12 @@ pub(crate) use self::scale::WorkloadSize;
 use self::times::{RunPeriod, TimedValue};
 use self::versions::version_in;
 use super::caveat::Caveat;
-use super::finding::{Tally, format_count, format_ids};
+use super::finding::Tally;
 use super::queries::final_reads_done;
 use super::{Examination, FindingResult, Named, Rule, Scope};
 use crate::completion::limits::DEFAULT_SETTLE;
 use crate::evidence::History;
-use crate::evidence::event::table::{Purpose, Table, TableKind};
+use crate::evidence::event::table::{Purpose, Row, Table, TableKind};
 use crate::evidence::event::{Event, SettleStep};
 use crate::names::EvidenceSource;
 use crate::names::id_scope::IdScope;
@@ -218,30 +226,10 @@ pub(crate) struct EventAttribution {
     pub(crate) duplicated: BTreeSet<String>,
     /// Whether these events explain every difference.
     pub(crate) is_complete: bool,
-    /// Events whose amount equals the error in a sum. They may be either lost or duplicated.
-    off_by_amount: BTreeSet<String>,
-    /// The missing row may only have another value, which a duplicate causes too.
-    may_be_changed: bool,
     /// The comparison has assumed their answers, so the cell must not pass.
     pub(crate) assumed_questions: BTreeSet<Question>,
-    /// The comparison is undecided, and has no difference apart from these.
-    pub(crate) attempt_questions: BTreeSet<Question>,
-}
-
-/// The versions of a judged table, and its differences.
-type WrongTable = ([Table; 3], Vec<Difference>);
-
-/// The result of comparing all tables, before any question is asked.
-struct StateComparison {
-    examination: Examination,
-    attribution: EventAttribution,
-    wrong_tables: Vec<WrongTable>,
-}
-
-impl StateComparison {
-    fn undecided(examination: Examination) -> Self {
-        Self { examination, attribution: EventAttribution::default(), wrong_tables: Vec::new() }
-    }
+    /// The comparison is undecided, and would pass with their answers.
+    pub(crate) open_questions: BTreeSet<Question>,
 }
 
 impl Rule for StateSpec {
@@ -256,6 +244,10 @@ pub(crate) fn recorded_tables(history: &History) -> impl Iterator<Item = &Table>
         Event::Table(table) => Some(table),
         _ => None,
     })
+}
+
+fn rows(table: &Table) -> &[Row] {
+    table.rows.as_deref().unwrap_or_default()
 }
 
 /// Whether any recorded value contains a time.
@@ -355,14 +347,31 @@ impl StateSpec {
         is_ordered: bool,
         names: SettingNames,
     ) -> (Examination, EventAttribution) {
-        let (mut examination, attribution) =
-            self.compare_or_ask(history, references, is_ordered, names);
+        let histories = [history, references[0], references[1]];
+        let (examination, mut attribution) = match self.why_incomparable(histories, names) {
+            Some(reason) => (self.tally().finish_undecided(reason), EventAttribution::default()),
+            None => self.conclude_with_caveats(&self.compare_run(histories, is_ordered, names)),
+        };
+        attribution.assumed_questions =
+            &self.learned.batching.questions() | &self.learned.conflicts;
+        if examination.finding.result == FindingResult::Holds {
+            attribution.assumed_questions.extend(self.doubts(histories));
+        }
+        (examination, attribution)
+    }
+
+    fn conclude_with_caveats(
+        &self,
+        comparison: &RunComparison<'_>,
+    ) -> (Examination, EventAttribution) {
+        let (mut examination, attribution) = self.conclude(comparison);
         if examination.finding.result == FindingResult::Indeterminate {
             return (examination, attribution);
         }
-        match self.caveats(history, references, is_ordered, names) {
+        let [history, reference, _] = comparison.run.histories;
+        match self.caveats(comparison) {
             Ok(mut caveats) => {
-                caveats.extend(self.unjudged_keys(&[references[0], history]));
+                caveats.extend(self.unjudged_keys(&[reference, history]));
                 caveats.into_iter().for_each(|caveat| examination.add_caveat(caveat));
                 (examination, attribution)
             }
@@ -370,130 +379,17 @@ impl StateSpec {
         }
     }
 
-    /// Why one of the states is not final. The first run may end at its bad message.
-    fn unfinished_run(&self, histories: [&History; 3], names: SettingNames) -> Option<String> {
-        let excused = usize::from(self.rests_at_bad_message(histories[0]));
-        histories.into_iter().skip(excused).find_map(|run| unfinished_reason(run, names))
+    /// Why a run, which its references follow, cannot be compared with them at all.
+    fn why_incomparable(&self, histories: [&History; 3], names: SettingNames) -> Option<String> {
+        let [history, first, second] = histories;
+        // The state of a service that has stopped where it may is as final as it will get.
+        let unfinished =
+            unfinished_reason(history, names).filter(|_| !self.rests_at_bad_message(history));
+        unfinished
+            .or_else(|| unfinished_reason(first, names))
+            .or_else(|| unfinished_reason(second, names))
+            .or_else(|| self.unusable_probe(histories, names))
+            .or_else(|| self.learned.testimony.lack.as_ref().map(ToString::to_string))
+            .or_else(|| self.unusable_reason(first, names))
     }
-
-    fn compare_tables(
-        &self,
-        histories: [&History; 3],
-        is_ordered: bool,
-        names: SettingNames,
-    ) -> StateComparison {
-        let mut tally = self.tally();
-        let [history, references @ ..] = histories;
-        let unfinished = self.unfinished_run(histories, names);
-        let unusable = unfinished.or_else(|| self.unusable_probe(histories, names));
-        let unusable =
-            unusable.or_else(|| self.learned.testimony.lack.as_ref().map(ToString::to_string));
-        if let Some(reason) = unusable.or_else(|| self.unusable_reason(references[0], names)) {
-            return StateComparison::undecided(tally.finish_undecided(reason));
-        }
-        let redriven = self.redriven(history);
-        let is_ordered = order::is_same_order(histories, is_ordered);
-        let mut notes = Vec::new();
-        let mut ignored = Vec::new();
-        let mut timed = Vec::new();
-        let mut differences = Vec::new();
-        let mut wrong_tables = Vec::new();
-        for versions in self.written_tables(histories) {
-            let [table, reference, _] = &versions;
-            if self.ignores(reference) {
-                ignored.push(reference.label());
-                continue;
-            }
-            let comparison = self.witnessed_comparison(&versions, histories);
-            if !self.judges(reference) {
-                let warnings = comparison.differences.unwrap_or_default().into_iter().take(3);
-                notes.extend(warnings.map(|difference| format!("; warning: {}", difference.text)));
-                continue;
-            }
-            ignored.extend(comparison.ignored);
-            ignored.extend(self.learned.batching.left_out_of(reference));
-            timed.extend(comparison.timed);
-            rows(reference).iter().for_each(|_| tally.count_item());
-            match &comparison.differences {
-                Err(reason) if seeded::has_seed(versions.each_ref()) => {
-                    tally.mark_check_undecided(reason)
-                }
-                Err(reason) => {
-                    tally.mark_check_undecided(format!("{reason}; add it to {}", names.ignore))
-                }
-                Ok(diffs) if !is_ordered && self.may_be_reordering(table, reference, diffs) => {
-                    let reason = "the state depends on the delivery order, which is not guaranteed";
-                    tally.mark_check_undecided(format!("{reason}: {}", diffs[0].text));
-                }
-                Ok(diffs) => differences.extend_from_slice(diffs),
-            }
-            let found = comparison.differences.ok().filter(|diffs| !diffs.is_empty());
-            wrong_tables.extend(found.map(|diffs| (versions, diffs)));
-        }
-        notes.extend(self.excuse_stored_failures(&mut differences, histories));
-        let diverted = &self.diverted(history, references[0]) - &redriven;
-        notes.extend(dlq_warnings(&diverted, &redriven, &differences));
-        let summary = format_count(differences.len() as u64, "difference");
-        match self.lease_advice(history, references, &differences, names) {
-            Ok(advice) => notes.extend(advice),
-            Err(reason) => return StateComparison::undecided(tally.finish_undecided(reason)),
-        }
-        let attribution = tally_differences(&mut tally, differences, &diverted);
-        let mut examination = tally.finish(summary);
-        notes.extend(list_note("compared as times", &timed));
-        notes.extend(list_note("ignored", &ignored));
-        examination.finding.observed.extend(notes);
-        StateComparison { examination, attribution, wrong_tables }
-    }
-}
-
-fn dlq_warnings(
-    diverted: &BTreeSet<String>,
-    redriven: &BTreeSet<String>,
-    differences: &[Difference],
-) -> Vec<String> {
-    let mut notes = Vec::new();
-    if !diverted.is_empty() && differences.is_empty() {
-        notes.push(format!("; warning: also in the DLQ: {}", format_ids(diverted)));
-    }
-    if !redriven.is_empty() {
-        let events = format_ids(redriven);
-        notes.push(format!("; warning: {events} went to the DLQ, and needed a redrive"));
-    }
-    notes
-}
-
-fn list_note(label: &str, names: &[String]) -> Option<String> {
-    (!names.is_empty()).then(|| format!("; {label}: {}", names.join(", ")))
-}
-
-/// An event that a fault `diverted` to the DLQ is not lost. Without a redrive, its effect cannot be
-/// checked.
-fn tally_differences(
-    tally: &mut Tally,
-    differences: Vec<Difference>,
-    diverted: &BTreeSet<String>,
-) -> EventAttribution {
-    let mut total = EventAttribution { is_complete: true, ..EventAttribution::default() };
-    for Difference { text, events, .. } in differences {
-        let is_explained = !diverted.is_empty()
-            && events.duplicated.is_empty()
-            && events.lost.union(&events.off_by_amount).all(|event| diverted.contains(event));
-        if is_explained {
-            let dead_letters = format_ids(diverted);
-            tally.mark_check_undecided(format!(
-                "{text}, but the DLQ holds {dead_letters} for a redrive"
-            ));
-            continue;
-        }
-        total.is_complete &= !(events.lost.is_empty() && events.duplicated.is_empty());
-        tally.fail_check(text);
-        let affected = events.lost.iter().chain(&events.duplicated).chain(&events.off_by_amount);
-        affected.for_each(|event| tally.fail_event(event));
-        if !events.may_be_changed {
-            total.lost.extend(events.lost);
-        }
-        total.duplicated.extend(events.duplicated);
-    }
-    total
 }

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use super::WrongTable;
 use super::changes::RowChange;
 use super::metadata::contains_any;
-use super::questions::Question;
+use super::questions::{Question, would_pass_with};
+use super::rules::Case;
 use crate::completion::limits::OFFSET_WORDS;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage};
@@ -33,25 +33,26 @@ fn increase(expected: &str, actual: &str) -> Option<u64> {
     actual.parse::<u64>().ok()?.checked_sub(expected.parse().ok()?)
 }
 
-pub(super) fn questions(wrong: &[WrongTable], history: &History) -> BTreeSet<Question> {
+pub(super) fn questions(case: &Case<'_>) -> Option<BTreeSet<Question>> {
+    let [history, ..] = case.facts.finished?.histories;
     let possible_moves = 1..=count_copies(history);
+    let label = case.expected().label();
     let mut questions = BTreeSet::new();
-    for ([_, first, _], differences) in wrong {
-        let values = differences.iter().flat_map(|difference| changed_values(&difference.change));
-        for [column, expected, actual] in values {
+    for difference in &case.table.differences {
+        for [column, expected, actual] in changed_values(&difference.change) {
             let has_moved = increase(expected, actual).is_some_and(|n| possible_moves.contains(&n));
             if has_moved && contains_any(column, &[OFFSET_WORDS]) {
-                questions.insert(Question::OffsetColumn(format!("{}.{column}", first.label())));
+                questions.insert(Question::OffsetColumn(format!("{label}.{column}")));
             }
         }
     }
-    questions
+    would_pass_with(&questions, case).then_some(questions)
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::tests::{history_from, planned_seventh_event, table};
-    use super::super::unfinished_work::tests::ask;
+    use super::super::undeclared_dlq::tests::ask;
     use super::*;
 
     #[test]

@@ -2,11 +2,75 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::json;
+
+use super::changes::RowChange;
 use super::dead_letters::redriven_events;
+use super::diff::Difference;
+use super::incomparable::Incomparable;
+use super::rows;
+use super::rules::Case;
+use super::sources::PARTITION_COLUMN;
 use crate::evidence::History;
+use crate::evidence::event::table::{Row, Table, TableKind};
 use crate::evidence::event::{AuditRow, ReadKind};
 use crate::names::Operation;
 use crate::names::event_id::ordinal_of;
+
+/// The rule for a table on which no witness run has ruled.
+pub(super) fn unordered_delivery(case: &Case<'_>) -> Option<Incomparable> {
+    let Case { spec, table, .. } = case;
+    let (actual, expected) = (case.actual(), case.expected());
+    if case.facts.finished?.is_same_order || spec.learned.testimony.has_ruled_on(actual) {
+        return None;
+    }
+    // Where writes cannot be counted, only a sum or a control shows a missing or extra one.
+    let is_off_by_event = |difference: &&Difference| !difference.events.off_by_amount.is_empty();
+    let is_uncounted = actual.kind == TableKind::Probe || spec.is_table_topic(actual);
+    let has_other_writes =
+        is_uncounted && (spec.withheld.is_some() || table.differences.iter().any(is_off_by_event));
+    let has_moved = spec.compare_partitions && partitions(actual) != partitions(expected);
+    if has_other_writes || has_moved || !is_reordering(actual, expected, &table.differences) {
+        return None;
+    }
+    Some(Incomparable::OrderDependent { difference: table.differences.first()?.text.clone() })
+}
+
+/// The partitions that have each event's messages. They do not depend on the order of the events.
+fn partitions(table: &Table) -> BTreeSet<String> {
+    let placement = |row: &Row| json!([row.events, row.values.get(PARTITION_COLUMN)]).to_string();
+    rows(table).iter().map(placement).collect()
+}
+
+/// Whether another order alone explains the differences: the same number of rows, changed the same
+/// number of times.
+pub(super) fn is_reordering(table: &Table, reference: &Table, differences: &[&Difference]) -> bool {
+    if differences.is_empty() {
+        return false;
+    }
+    if table.kind.is_topic() {
+        return are_only_replaced(differences);
+    }
+    table.writes == reference.writes
+        && rows(table).len() == rows(reference).len()
+        && differences.iter().all(|difference| difference.events.duplicated.is_empty())
+}
+
+/// Whether each differing message stands in place of an expected one. Messages without an event id
+/// cannot be paired, so they are only counted.
+fn are_only_replaced(differences: &[&Difference]) -> bool {
+    let mut missing = 0;
+    let mut unexpected = 0;
+    for difference in differences {
+        match &difference.change {
+            RowChange::Value { .. } => {}
+            RowChange::Count { events, .. } if !events.is_empty() => return false,
+            RowChange::Count { expected: 0, .. } => unexpected += 1,
+            RowChange::Count { .. } => missing += 1,
+        }
+    }
+    missing == unexpected
+}
 
 /// Whether a run and its two references had to handle their events in the same order, or did.
 /// `is_promised` is whether the broker guarantees that order.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::diff::rows;
+use super::rows;
 use crate::evidence::event::footprint::RowCounts;
 use crate::evidence::event::table::{Row, Table};
 

@@ -4,11 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::diff::{ColumnMask, Difference, MaskedRow, rows};
+use super::diff::Difference;
 use super::disclosure::Originals;
 use super::incomparable::Incomparable;
+use super::mask::{ColumnMask, MaskedRow};
+use super::rules::{Case, FinishedRun};
 use super::times::{RunPeriod, TimedValue};
-use super::{StateSpec, footprints, recorded_tables};
+use super::{StateSpec, footprints, recorded_tables, rows};
 use crate::completion::limits::{BRIEF_REST, DUE_TIME_LIMIT, LONGEST_PAUSE};
 use crate::completion::rules::pending::{DueTime, MissingWork, Review};
 use crate::evidence::History;
@@ -50,9 +52,11 @@ struct Survey<'a> {
 }
 
 impl Survey<'_> {
-    fn add_table(&mut self, [table, first, second]: &[Table; 3]) {
+    fn add_table(&mut self, versions: &[Table; 3]) {
+        let [table, first, second] = versions;
         let mask = ColumnMask::of(first, second, &self.spec.ignore);
-        let differences = mask.differences(table, [first, second], self.reference);
+        let differences =
+            self.spec.compare_snapshot(versions, [None; 3], self.reference).into_result();
         let is_equal = differences.as_ref().is_ok_and(Vec::is_empty);
         let has_all_writes = table.writes >= first.writes;
         self.work.is_database_final &=
@@ -67,7 +71,7 @@ impl Survey<'_> {
             }
             Ok(differences) => {
                 self.differs = true;
-                self.has_duplicate |= !may_hold_jobs && has_duplicate(&differences);
+                self.has_duplicate |= !may_hold_jobs && differences.iter().any(is_duplicate);
             }
         }
         if may_hold_jobs {
@@ -202,8 +206,59 @@ impl Survey<'_> {
     }
 }
 
-fn has_duplicate(differences: &[Difference]) -> bool {
-    differences.iter().any(|difference| !difference.events.duplicated.is_empty())
+fn is_duplicate(difference: &Difference) -> bool {
+    !difference.events.duplicated.is_empty()
+}
+
+/// The rule for a run that differs although its service was given time.
+pub(super) fn pending_job(case: &Case<'_>) -> Option<Incomparable> {
+    let FinishedRun { histories: [history, first, second], names, .. } = *case.facts.finished?;
+    if case.all_differences().any(is_duplicate) {
+        return None;
+    }
+    match last_decision(history) {
+        Some(Decision::Finished(Finish::DueTimePassed { .. })) => return None,
+        Some(Decision::GaveUp(reason @ GiveUp::DistantDueTime { .. })) => {
+            return Some(Incomparable::GaveUp(reason.clone()));
+        }
+        _ => {}
+    }
+    let polling = describe_polling(history).filter(|_| !case.spec.outlasts_leases())?;
+    let tables: Vec<Table> = recorded_tables(history).cloned().collect();
+    let snapshot = Snapshot { tables: &tables, originals: &Originals::new(), last_write_ms: None };
+    let Review::Unfinished(work) = case.spec.review(snapshot, [first, second]) else { return None };
+    let advice = format!(
+        "{polling}; set {} above its longest lease, and to at least {}",
+        names.settle,
+        LONGEST_PAUSE.as_secs()
+    );
+    let difference = case.all_differences().next()?.text.clone();
+    Some(Incomparable::PendingJob { difference, table: work.leasing_table?, advice })
+}
+
+/// For a run that differs, says why more time would not have helped, or might have.
+pub(super) fn lease_note(history: &History, names: SettingNames) -> Option<String> {
+    if let Some(Decision::Finished(Finish::DueTimePassed { column })) = last_decision(history) {
+        return Some(format!("the service stayed idle after the time in {column}"));
+    }
+    let polling = describe_polling(history)?;
+    Some(format!("{polling}; if its leases last longer, raise {}", names.settle))
+}
+
+fn last_decision(history: &History) -> Option<&Decision> {
+    history.global_events().rev().find_map(|event| match event {
+        Event::Decided(decision) => Some(decision),
+        _ => None,
+    })
+}
+
+fn describe_polling(history: &History) -> Option<String> {
+    history.events().find_map(|event| match event {
+        Event::StillPolling { quiet_s } => {
+            Some(format!("the service still polled its database after {quiet_s} s without a write"))
+        }
+        _ => None,
+    })
 }
 
 impl StateSpec {
@@ -251,57 +306,6 @@ impl StateSpec {
             }
         }
         survey.into_review()
-    }
-
-    /// A note for a run that differs although its service was given time. An error if a pending job
-    /// could explain the differences.
-    pub(super) fn lease_advice(
-        &self,
-        history: &History,
-        references: [&History; 2],
-        differences: &[Difference],
-        names: SettingNames,
-    ) -> Result<Option<String>, Incomparable> {
-        let Some(first) = differences.first() else { return Ok(None) };
-        let may_be_pending = !has_duplicate(differences);
-        let last_decision = history.global_events().rev().find_map(|event| match event {
-            Event::Decided(decision) => Some(decision),
-            _ => None,
-        });
-        match last_decision {
-            Some(Decision::Finished(Finish::DueTimePassed { column })) => {
-                return Ok(Some(format!("; the service stayed idle after the time in {column}")));
-            }
-            Some(Decision::GaveUp(reason @ GiveUp::DistantDueTime { .. })) if may_be_pending => {
-                return Err(Incomparable::GaveUp(reason.clone()));
-            }
-            _ => {}
-        }
-        let quiet_s = history.events().find_map(|event| match event {
-            Event::StillPolling { quiet_s } => Some(*quiet_s),
-            _ => None,
-        });
-        let Some(quiet_s) = quiet_s else { return Ok(None) };
-        let polling =
-            format!("the service still polled its database after {quiet_s} s without a write");
-        let tables: Vec<Table> = recorded_tables(history).cloned().collect();
-        let originals = Originals::new();
-        let snapshot = Snapshot { tables: &tables, originals: &originals, last_write_ms: None };
-        match self.review(snapshot, references) {
-            Review::Unfinished(MissingWork { leasing_table: Some(table), .. })
-                if may_be_pending && !self.outlasts_leases() =>
-            {
-                let advice = format!(
-                    "{polling}; set {} above its longest lease, and to at least {}",
-                    names.settle,
-                    LONGEST_PAUSE.as_secs()
-                );
-                Err(Incomparable::PendingJob { difference: first.text.clone(), table, advice })
-            }
-            _ => {
-                Ok(Some(format!("; {polling}; if its leases last longer, raise {}", names.settle)))
-            }
-        }
     }
 
     /// A shorter settle time does not lengthen the wait for a lease, and may be meant for a timer.

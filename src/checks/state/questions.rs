@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use super::{EventAttribution, StateComparison, StateSpec, check_ins, offset_columns};
-use crate::checks::{Examination, FindingResult};
+use super::StateSpec;
+use super::rules::{Case, RuledDifference, Ruling};
 use crate::evidence::History;
 use crate::names::setting_names::SettingNames;
 
@@ -141,62 +141,25 @@ impl StateSpec {
 
     /// Whether any rule for questions applies to a run, which its references follow.
     pub(crate) fn may_ask(&self, histories: [&History; 3]) -> bool {
-        let asks_about_wrong_tables = || {
-            let wrong = self.compare_tables(histories, true, SettingNames::KEYS).wrong_tables;
-            self.unfinished_work_questions(&wrong, histories, &BTreeSet::new()).is_some()
-                || !offset_columns::questions(&wrong, histories[0]).is_empty()
+        let is_asked = |ruled: &RuledDifference| matches!(ruled.ruling, Ruling::Asks(_));
+        let asks_about_differences = || {
+            let tables = self.compare_run(histories, true, SettingNames::KEYS).tables;
+            tables.iter().flat_map(|table| &table.differences).any(is_asked)
         };
         self.learned.batching.depends_on_batches()
             || !self.learned.conflicts.is_empty()
-            || !self.attempt_questions(histories).is_empty()
             || !self.doubts(histories).is_empty()
-            || asks_about_wrong_tables()
+            || asks_about_differences()
     }
+}
 
-    /// Asks only if the questions cover every difference.
-    pub(super) fn compare_or_ask(
-        &self,
-        history: &History,
-        references: [&History; 2],
-        is_ordered: bool,
-        names: SettingNames,
-    ) -> (Examination, EventAttribution) {
-        let histories = [history, references[0], references[1]];
-        let compare = |spec: &Self| spec.compare_tables(histories, is_ordered, names);
-        let StateComparison { examination, mut attribution, mut wrong_tables } = compare(self);
-        attribution.assumed_questions =
-            &self.learned.batching.questions() | &self.learned.conflicts;
-        if examination.finding.result == FindingResult::Holds {
-            attribution.assumed_questions.extend(self.doubts(histories));
-            return (examination, attribution);
-        }
-        let mut questions = &self.attempt_questions(histories) | &self.learned.testimony.questions;
-        for (versions, _) in wrong_tables.iter().filter(|_| self.withheld.is_none()) {
-            questions.extend(check_ins::question(versions, histories));
-        }
-        questions.extend(offset_columns::questions(&wrong_tables, history));
-        let mut result = examination.finding.result;
-        if !questions.is_empty() {
-            let answered = compare(&self.with_answers(&questions));
-            result = answered.examination.finding.result;
-            if result == FindingResult::Indeterminate {
-                return (answered.examination, answered.attribution);
-            }
-            wrong_tables = answered.wrong_tables;
-        }
-        if result == FindingResult::Violated {
-            let unfinished = self.unfinished_work_questions(&wrong_tables, histories, &questions);
-            questions = unfinished.unwrap_or_default();
-        }
-        if questions.is_empty() {
-            return (examination, attribution);
-        }
-        let undecided = self.tally().finish_undecided(describe(&questions, names));
-        let asked = EventAttribution {
-            assumed_questions: attribution.assumed_questions,
-            attempt_questions: questions,
-            ..EventAttribution::default()
-        };
-        (undecided, asked)
-    }
+/// Whether the answers leave no difference in the case's table. A rule compares it again, because
+/// an ignored column can also change which rows are paired.
+pub(super) fn would_pass_with(questions: &BTreeSet<Question>, case: &Case<'_>) -> bool {
+    let Some(run) = case.facts.finished.filter(|_| !questions.is_empty()) else { return false };
+    let answered = case.spec.with_answers(questions);
+    let mut versions = case.table.versions.clone();
+    answered.remove_extra_rows(&mut versions);
+    let remaining = answered.compare_table(&versions, run.histories).into_result();
+    remaining.is_ok_and(|differences| differences.is_empty())
 }

@@ -18,7 +18,7 @@ fn program_problem(history: &History) -> Option<&String> {
 }
 
 impl StateSpec {
-    fn is_effect(&self, table: &Table) -> bool {
+    pub(super) fn is_effect(&self, table: &Table) -> bool {
         self.judges(table) && table.kind != TableKind::Dlq
     }
 

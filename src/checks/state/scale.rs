@@ -5,8 +5,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::StateSpec;
-use super::diff::ColumnMask;
 use super::incomparable::Incomparable;
+use super::mask::ColumnMask;
 use crate::evidence::event::table::Table;
 
 /// The size of a workload.

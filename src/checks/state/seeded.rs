@@ -46,7 +46,7 @@ pub(super) fn compare_sizes(versions: [&Table; 3]) -> Result<Vec<Difference>, In
             actual: actual as usize,
             differing: Vec::new(),
         };
-        return Ok(vec![Difference { text, events: Default::default(), change }]);
+        return Ok(vec![Difference { text, events: Default::default(), change, is_time: false }]);
     }
     let obstacle = untouched_rows(versions).err().unwrap_or(SeedObstacle::UnknownChanges);
     Err(Incomparable::Seeded { label, obstacle })

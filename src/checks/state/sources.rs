@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
-use super::changes::{RowChange, TableChanges};
-use super::diff::{Difference, is_reordering, rows};
+use super::changes::TableChanges;
+use super::comparison::RunComparison;
 use super::incomparable::Incomparable;
-use super::{StateSpec, recorded_tables};
+use super::{StateSpec, recorded_tables, rows};
 use crate::checks::caveat::Caveat;
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -21,12 +21,6 @@ use crate::names::setting_names::SettingNames;
 const STORE_ALIAS_PREFIX: &str = "container:";
 /// The column of a message with a key, if partitions are compared.
 pub(crate) const PARTITION_COLUMN: &str = "key.$partition";
-
-/// The partitions that have each event's messages. They do not depend on the order of the events.
-fn partitions(table: &Table) -> BTreeSet<String> {
-    let placement = |row: &Row| json!([row.events, row.values.get(PARTITION_COLUMN)]).to_string();
-    rows(table).iter().map(placement).collect()
-}
 
 /// Whether the service changed any of its PostgreSQL tables.
 pub(crate) fn uses_database(history: &History) -> bool {
@@ -107,22 +101,17 @@ impl StateSpec {
     /// control, and shows that a source would miss a lost event.
     pub(super) fn caveats(
         &self,
-        history: &History,
-        references: [&History; 2],
-        is_ordered: bool,
-        names: SettingNames,
+        comparison: &RunComparison<'_>,
     ) -> Result<Vec<Caveat>, Incomparable> {
+        let [history, reference, _] = comparison.run.histories;
         let Some(withheld) = self.withheld.map(event_id) else {
-            let mut probes = self.judged_probes(references[0]);
+            let mut probes = self.judged_probes(reference);
             probes.retain(|probe| !has_seen_commits(history, probe));
             let probes = probes.into_iter().map(Table::label);
             return Ok(probes.map(|probe| Caveat::UntargetedStore { probe }).collect());
         };
-        let sources = self.sources_to_prove(references[0]);
-        if sources.is_empty() {
-            return Ok(Vec::new());
-        }
-        let changes = self.changes(history, references, is_ordered).tables;
+        let sources = self.sources_to_prove(reference);
+        let changes = Vec::from_iter(comparison.tables.iter().map(|one| self.table_changes(one)));
         let mut caveats = Vec::new();
         for (source, tables) in sources {
             let mut outcomes = tables.iter().filter_map(|table| changes_of(table, &changes));
@@ -130,7 +119,7 @@ impl StateSpec {
                 continue;
             }
             if !tables.iter().all(|table| is_unaffected(table, &withheld, &changes)) {
-                let setting = names.ignore;
+                let setting = comparison.run.names.ignore;
                 return Err(Incomparable::UnprovenSource { name: source, withheld, setting });
             }
             caveats.push(Caveat::UnprovenSource { source, withheld: withheld.clone() });
@@ -159,27 +148,6 @@ impl StateSpec {
             sources.entry(source_of(table)).or_default().push(table);
         }
         sources
-    }
-
-    /// Whether another delivery order could explain the differences of a table.
-    pub(super) fn may_be_reordering(
-        &self,
-        table: &Table,
-        reference: &Table,
-        differences: &[Difference],
-    ) -> bool {
-        if self.learned.testimony.has_ruled_on(table) {
-            return false;
-        }
-        // Where writes cannot be counted, only a sum or a control shows a missing or extra one.
-        let is_off_by_event = |difference: &Difference| {
-            matches!(difference.change, RowChange::Value { off_by_event: Some(_), .. })
-        };
-        let is_uncounted = table.kind == TableKind::Probe || self.is_table_topic(table);
-        let has_other_writes =
-            is_uncounted && (self.withheld.is_some() || differences.iter().any(is_off_by_event));
-        let has_moved = self.compare_partitions && partitions(table) != partitions(reference);
-        !has_other_writes && !has_moved && is_reordering(table, reference, differences)
     }
 
     /// A hash of a table's rows in any order, without its clocks and ignored columns.

@@ -4,32 +4,22 @@
 use std::collections::BTreeSet;
 
 use super::changes::RowChange;
-use super::diff::{Difference, rows};
-use super::{StateSpec, recorded_tables};
-use crate::checks::format_ids;
+use super::diff::Difference;
+use super::rules::{Case, FinishedRun};
+use super::{StateSpec, recorded_tables, rows};
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind};
 
 impl StateSpec {
-    /// Removes the differences that stored failures explain. Returns a note if there were any.
-    pub(super) fn excuse_stored_failures(
-        &self,
-        differences: &mut Vec<Difference>,
-        histories: [&History; 3],
-    ) -> Option<String> {
-        if !self.allow_stored_failures || differences.is_empty() {
-            return None;
-        }
-        let failed = self.stored_failures(histories);
-        let count = differences.len();
-        differences.retain(|difference| failed.is_empty() || !is_explained(difference, &failed));
-        (differences.len() < count).then(|| {
-            format!("; warning: {} was given up, and stored as failed", format_ids(&failed))
-        })
+    /// Empty unless the scenario allows them.
+    pub(super) fn stored_failures(&self, histories: [&History; 3]) -> BTreeSet<String> {
+        let find = || self.events_with_other_result(histories);
+        self.allow_stored_failures.then(find).unwrap_or_default()
     }
 
     /// The events that have a row or message which they lack without faults.
-    fn stored_failures(&self, histories: [&History; 3]) -> BTreeSet<String> {
+    pub(super) fn events_with_other_result(&self, histories: [&History; 3]) -> BTreeSet<String> {
+        let [history, ..] = histories;
         let mut events = BTreeSet::new();
         for versions in self.written_tables(histories) {
             let [table, reference, _] = &versions;
@@ -40,11 +30,12 @@ impl StateSpec {
             if is_only_for_failures(table, histories) {
                 let named = BTreeSet::from_iter(rows(table).iter().flat_map(|row| &row.events));
                 if named.is_empty() {
-                    events.extend(histories[0].affected_events().into_keys());
+                    events.extend(history.affected_events().into_keys());
                 }
                 events.extend(named.into_iter().cloned());
             } else if !self.ignores(reference) {
-                let differences = self.comparison(&versions, histories).differences;
+                let differences =
+                    self.compare_snapshot(&versions, [None; 3], history).into_result();
                 events
                     .extend(differences.iter().flatten().flat_map(|one| traced_events(one, table)));
             }
@@ -72,8 +63,11 @@ fn traced_events(difference: &Difference, table: &Table) -> Vec<String> {
     }
 }
 
-fn is_explained(Difference { change, events, .. }: &Difference, failed: &BTreeSet<String>) -> bool {
-    if !events.duplicated.is_empty() {
+pub(super) fn explains(Difference { change, events, .. }: &Difference, case: &Case<'_>) -> bool {
+    let Some(FinishedRun { stored_failures: failed, .. }) = case.facts.finished else {
+        return false;
+    };
+    if failed.is_empty() || !events.duplicated.is_empty() {
         return false;
     }
     match change {

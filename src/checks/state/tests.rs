@@ -128,7 +128,7 @@ fn changes_list_the_differing_rows_of_each_table() {
     assert_eq!(errors.rows, [copies(0, 1)]);
     assert_eq!([payments.writes, totals.writes], [Ordering::Greater, Ordering::Equal]);
     assert!(payments.is_written_without_faults && !errors.is_written_without_faults);
-    assert_eq!(changes.ignored, [(String::from("payments.id"), ignored::IgnoreReason::Generated)]);
+    assert_eq!(changes.ignored, [(String::from("payments.id"), baseline::IgnoreReason::Generated)]);
 }
 
 #[test]
@@ -224,8 +224,8 @@ fn a_time_that_a_fault_moved_is_a_difference() {
     let moved = compare_timed(&spec, [first, second, extended], 2);
     assert_eq!(moved.result, Violated, "{moved:?}");
     assert!(moved.observed.contains("t.until for 1 is 1805184200, expected about"), "{moved:?}");
-    let unexplained = compare_timed(&spec, [first, second, extended], 1);
-    assert_eq!(unexplained.result, Indeterminate, "{unexplained:?}");
+    let with_usual_writes = compare_timed(&spec, [first, second, extended], 1);
+    assert_eq!(with_usual_writes.result, Violated, "{with_usual_writes:?}");
     let ignoring = StateSpec { ignore: vec!["t.until".into()], ..spec };
     assert_eq!(compare_timed(&ignoring, [first, second, extended], 2).result, Holds);
 }

@@ -1,7 +1,9 @@
 //! Compares the columns that differ between fault-free runs only because they hold times.
 
 use super::changes::RowChange;
-use super::diff::{ColumnMask, Difference, identity, owners_of, rows, writers_suffix};
+use super::diff::{Difference, identity, owners_of, writers_suffix};
+use super::mask::ColumnMask;
+use super::rows;
 use super::times::{RunPeriod, TimedValue, Tolerance};
 use crate::evidence::event::table::{Row, Table};
 
@@ -73,7 +75,7 @@ pub(super) fn shifted_times(
             off_by_event: None,
             owners: owners_of(expected_rows),
         };
-        differences.push(Difference { text, events: Default::default(), change });
+        differences.push(Difference { text, events: Default::default(), change, is_time: true });
     }
     differences
 }

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::diff::rows;
+use super::rows;
 use crate::evidence::event::table::{Row, Table, TableKind};
 use crate::evidence::secrets::is_generated;
 

@@ -18,8 +18,7 @@ use crate::reports::timeline::{self, EventTimeline};
 use crate::reports::{logs, wording};
 use crate::verdict::diagnosis::{Diagnosis, Stall, Symptom, diagnose};
 use crate::verdict::notices::Notice;
-use crate::verdict::races::witnessed_spec;
-use crate::verdict::state::is_order_binding;
+use crate::verdict::state::changes_of;
 use crate::verdict::{CellReport, fault_free};
 
 /// Enough to reach back beyond a Java stack trace.
@@ -79,7 +78,7 @@ impl<'a> ScenarioEvidence<'a> {
         let planned = plan.cells.iter().find(|planned| planned.id == cell.id);
         let repetition = cell.rate.as_ref().and_then(|rate| unit_of(plan, &rate.shown));
         let unit = fault_free::failed_unit(plan, cell).or(repetition).or(subject_of(plan, cell));
-        let changes = unit.and_then(|unit| read_changes(unit, source));
+        let changes = unit.and_then(|unit| changes_of(unit, source));
 
         let is_problem = wording::is_problem(cell) && !wording::was_interrupted(cell);
         let diagnosis = is_problem.then(|| diagnose(plan, cell, changes.as_ref(), source));
@@ -152,17 +151,6 @@ pub(crate) fn read_footprint(
     let serial_id = small_reference.or(planned.burst_id().map(|_| &planned.baseline))?;
     let serial_run = source.load_whole(serial_id)?.ok()?;
     super::footprint::describe(&serial_run)
-}
-
-fn read_changes(unit: &Unit, source: HistorySource<'_>) -> Option<StateChanges> {
-    if unit.is_overlap() {
-        return None;
-    }
-    let history = source.load_whole(&unit.id)?.ok()?;
-    let check = witnessed_spec(unit, &history, source)?;
-    let [first, second] = crate::verdict::state::references(unit, &history, source)?;
-    let references = [first.as_ref(), second.as_ref()];
-    Some(check.changes(&history, references, is_order_binding(unit, &history)))
 }
 
 fn has_dlq(unit: &Unit) -> bool {

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Dependence, Versions};
 use crate::checks::state::changes::RowChange;
-use crate::checks::state::diff::{ColumnMask, rows};
+use crate::checks::state::mask::ColumnMask;
+use crate::checks::state::rows;
 use crate::evidence::event::table::{REFERENCED_EVENT_SUFFIX, TableKind};
 use crate::evidence::secrets::{digests_in, is_generated};
 use crate::names::event_id::ordinal_of;
@@ -22,15 +23,13 @@ struct Change<'a> {
 
 /// The columns of which every changed value is explained by batching or by the order across keys.
 pub(super) fn find(versions: &Versions<'_>, has_batch_table: bool) -> Option<Dependence> {
-    let [actual, first, second] = &versions.readable;
+    let [actual, first, _] = &versions.readable;
     // An extra write may be an event that was applied twice.
     let has_extra_writes = actual.writes > first.writes;
     if versions.is_same || has_extra_writes || first.kind == TableKind::Dlq {
         return None;
     }
-    let mask = ColumnMask::of(first, second, &versions.spec.ignore);
-    let workload = versions.burst.references[0];
-    let differences = mask.differences(actual, [first, second], workload).ok()?;
+    let differences = versions.differences(&versions.readable)?;
     let mut changes_by_column: BTreeMap<&String, Vec<Change<'_>>> = BTreeMap::new();
     for difference in &differences {
         if let RowChange::Value { key, column, expected, actual, owners, .. } = &difference.change {

@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{MESSAGE_KEY, Versions, remove_columns};
-use crate::checks::state::diff::{ColumnMask, constant_columns, rows};
+use crate::checks::state::diff::constant_columns;
+use crate::checks::state::mask::ColumnMask;
+use crate::checks::state::rows;
 use crate::evidence::event::table::{Row, Table, TableKind};
 
 pub(super) struct Snapshots {

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 
 use super::Versions;
 use crate::checks::state::changes::RowChange;
-use crate::checks::state::diff::{ColumnMask, Difference, rows};
+use crate::checks::state::diff::Difference;
+use crate::checks::state::mask::ColumnMask;
+use crate::checks::state::rows;
 
 /// The columns that are lower in the burst by exactly the number of writes that it saved.
 pub(super) fn find(versions: &Versions<'_>) -> BTreeSet<String> {
@@ -15,8 +17,7 @@ pub(super) fn find(versions: &Versions<'_>) -> BTreeSet<String> {
         return BTreeSet::new();
     }
     let mask = ColumnMask::of(first, second, &versions.spec.ignore);
-    let workload = versions.burst.references[0];
-    let differences = mask.differences(actual, [first, second], workload).unwrap_or_default();
+    let differences = versions.differences(&versions.readable).unwrap_or_default();
     let mut columns = BTreeSet::from_iter(rows(first).iter().flat_map(|row| row.values.keys()));
     columns.retain(|column| !mask.covers(column) && !first.primary_key.contains(column));
     let (counts, others): (BTreeSet<String>, BTreeSet<String>) = columns

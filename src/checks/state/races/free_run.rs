@@ -17,11 +17,12 @@ use crate::checks::state::batching::Dependence;
 use crate::checks::state::changes::RowChange;
 use crate::checks::state::comparison::Comparison;
 use crate::checks::state::dead_letters::redriven_events;
-use crate::checks::state::diff::{Difference, is_reordering, rows};
+use crate::checks::state::diff::Difference;
 use crate::checks::state::incomparable::Incomparable;
-use crate::checks::state::order::{breaks_key_order, spans_topics};
+use crate::checks::state::order::{breaks_key_order, is_reordering, spans_topics};
 use crate::checks::state::questions::Question;
-use crate::checks::state::{StateSpec, footprints, recorded_tables, version_in};
+use crate::checks::state::rules::{Case, RuledDifference};
+use crate::checks::state::{StateSpec, footprints, recorded_tables, rows, version_in};
 use crate::completion::limits::{SERIAL_EVENTS, WITNESS_EVENTS};
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind, events_in};
@@ -49,7 +50,7 @@ enum Ruling {
     /// None has, but the overlaps pass.
     Excused,
     /// None has, the transactions of several events alternated, and no overlap shows the same.
-    Undecided,
+    Undecided(Vec<Difference>),
     Wrong(Vec<Difference>),
 }
 
@@ -58,29 +59,41 @@ impl Testimony {
         self.rulings.contains_key(&table.label())
     }
 
-    /// Corrects the comparison of a table with the references.
-    fn amend(&self, table: &Table, comparison: &mut Comparison) {
-        let label = table.label();
-        let Some(ruling) = self.rulings.get(&label) else { return };
-        // Only the references can compare times, and only if the rows are otherwise theirs.
-        let is_time = |difference: &Difference| match &difference.change {
-            RowChange::Value { column, .. } => {
-                comparison.timed.contains(&format!("{label}.{column}"))
-            }
-            RowChange::Count { .. } => false,
-        };
-        let has_only_times =
-            comparison.differences.as_ref().is_ok_and(|all| all.iter().all(is_time));
-        match ruling {
-            Ruling::Wrong(differences) => comparison.differences = Ok(differences.clone()),
-            Ruling::Undecided => comparison.differences = Err(Incomparable::Interleaved(label)),
-            Ruling::Explained | Ruling::Excused if has_only_times => {}
-            Ruling::Explained | Ruling::Excused => comparison.differences = Ok(Vec::new()),
-        }
-        if *ruling != Ruling::Excused {
-            comparison.ignored.retain(|column| self.noise.contains(column));
+    /// Whether a column that varies between the references was compared with the witness.
+    pub(in crate::checks::state) fn has_compared(&self, table: &Table, column: &String) -> bool {
+        let ruling = self.rulings.get(&table.label());
+        ruling.is_some_and(|ruling| *ruling != Ruling::Excused) && !self.noise.contains(column)
+    }
+
+    /// The references have another order, so they need not agree, and a table that the witness
+    /// does not explain is shown as it differs from that witness.
+    pub(in crate::checks::state) fn replace_references(&self, comparison: &mut Comparison<'_>) {
+        let Some(ruling) = self.rulings.get(&comparison.expected().label()) else { return };
+        comparison.obstacle = None;
+        if let Ruling::Wrong(differences) | Ruling::Undecided(differences) = ruling {
+            comparison.differences =
+                differences.iter().cloned().map(RuledDifference::open).collect();
         }
     }
+}
+
+/// The search for a witness compares tables too, and must not rely on its own result.
+fn ruling_on<'a>(case: &Case<'a>) -> Option<&'a Ruling> {
+    case.facts.finished?;
+    case.spec.learned.testimony.rulings.get(&case.actual().label())
+}
+
+pub(in crate::checks::state) fn has_another_order(case: &Case<'_>) -> bool {
+    // Only the references can compare times, and only if the rows are otherwise theirs.
+    let has_only_times = case.table.differences.iter().all(|difference| difference.is_time);
+    // A fault moves a time through an extra or missing write, which no other order explains.
+    let has_moved_time = has_only_times && case.actual().writes != case.expected().writes;
+    matches!(ruling_on(case), Some(Ruling::Explained | Ruling::Excused)) && !has_moved_time
+}
+
+pub(in crate::checks::state) fn interleaving(case: &Case<'_>) -> Option<Incomparable> {
+    let is_undecided = matches!(ruling_on(case)?, Ruling::Undecided(_));
+    is_undecided.then(|| Incomparable::Interleaved(case.actual().label()))
 }
 
 /// `is_ordered` is whether the broker promises to deliver in publish order.
@@ -89,17 +102,6 @@ pub(crate) fn may_be_reordered(history: &History, is_ordered: bool) -> bool {
 }
 
 impl StateSpec {
-    /// Compares one table with the references, or with its witness if it depends on order.
-    pub(in crate::checks::state) fn witnessed_comparison(
-        &self,
-        versions: &[Table; 3],
-        histories: [&History; 3],
-    ) -> Comparison {
-        let mut comparison = self.comparison(versions, histories);
-        self.learned.testimony.amend(&versions[0], &mut comparison);
-        comparison
-    }
-
     /// Compares whole rows instead of sums where a serial run has the rows of the burst. Another
     /// order can refuse other events, and the entries of a ledger then still have the same sum.
     pub(crate) fn unlearn_sums(
@@ -311,7 +313,8 @@ impl<'a> Hearing<'a> {
             let is_covered = differences.iter().all(|one| columns.covers(&label, one));
             let may_be_order = is_covered
                 && signs.has_usual_paths
-                && (signs.is_concurrent || is_reordering(table, serial, &differences));
+                && (signs.is_concurrent
+                    || is_reordering(table, serial, &Vec::from_iter(&differences)));
             let has_race = overlaps
                 .race
                 .as_ref()
@@ -322,14 +325,14 @@ impl<'a> Hearing<'a> {
                 testimony.race.clone_from(&overlaps.race);
                 Some(Ruling::Wrong(differences))
             } else if is_faulty && may_be_saga && is_covered {
-                Some(Ruling::Undecided)
+                Some(Ruling::Undecided(differences))
             } else if is_faulty {
                 columns.has_table(&label).then_some(Ruling::Wrong(differences))
             } else if may_be_order && overlaps.has_passed {
                 Some(Ruling::Excused)
             } else {
                 let took_turns = signs.is_concurrent && signs.is_interleaved && !columns.is_empty();
-                (took_turns && self.differs(table)).then_some(Ruling::Undecided)
+                (took_turns && self.differs(table)).then_some(Ruling::Undecided(differences))
             };
             testimony.rulings.extend(ruling.map(|ruling| (label, ruling)));
         }
@@ -347,7 +350,7 @@ impl<'a> Hearing<'a> {
     fn against_references(&self, table: &Table) -> Result<Vec<Difference>, Incomparable> {
         let table = version_in(self.history, table);
         let versions = self.spec.readable_versions(&table, self.references);
-        self.spec.comparison(&versions, self.comparer.histories()).differences
+        self.spec.compare_table(&versions, self.comparer.histories()).into_result()
     }
 
     fn differs(&self, table: &Table) -> bool {
@@ -398,7 +401,7 @@ impl<'a> Hearing<'a> {
 fn wrong_tables(testimony: &Testimony) -> Differences {
     let wrong = testimony.rulings.iter().filter_map(|(label, ruling)| match ruling {
         Ruling::Wrong(differences) => Some((label.clone(), differences.clone())),
-        Ruling::Explained | Ruling::Excused | Ruling::Undecided => None,
+        Ruling::Explained | Ruling::Excused | Ruling::Undecided(_) => None,
     });
     wrong.collect()
 }

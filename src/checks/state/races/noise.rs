@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Lack, Schedule, Witnesses, checkpoints, final_state, publish_order, state_after};
 use crate::checks::finding::MAX_LISTED;
 use crate::checks::state::changes::RowChange;
-use crate::checks::state::diff::{ANY, ColumnMask, Difference, rows};
+use crate::checks::state::diff::Difference;
 use crate::checks::state::incomparable::Incomparable;
+use crate::checks::state::mask::{ANY, ColumnMask};
 use crate::checks::state::questions::Question;
 use crate::checks::state::versions::version_among;
-use crate::checks::state::{StateSpec, check_ins, disclosure};
+use crate::checks::state::{StateSpec, check_ins, disclosure, rows};
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, is_within};
-use crate::evidence::secrets::digests_in;
 
 /// The tables of a run at one time.
 pub(super) type State<'a> = Vec<&'a Table>;
@@ -69,7 +69,7 @@ fn column_of(difference: &Difference) -> &str {
 /// The digests in the differences that a finding can list.
 pub(super) fn shown_digests(differences: &Differences) -> BTreeSet<String> {
     let shown = differences.values().flat_map(|of_table| of_table.iter().take(MAX_LISTED));
-    shown.flat_map(|difference| digests_in(&difference.text)).map(str::to_owned).collect()
+    shown.flat_map(|difference| difference.change.shown_digests()).map(str::to_owned).collect()
 }
 
 pub(super) struct Comparer<'a> {
@@ -195,7 +195,7 @@ impl<'a> Comparer<'a> {
     ) -> Result<Differences, Incomparable> {
         let mut differences = Differences::new();
         for versions in self.readable_versions(actual, expected) {
-            let of_table = self.spec.comparison(&versions, self.histories()).differences?;
+            let of_table = self.spec.compare_table(&versions, self.histories()).into_result()?;
             if !of_table.is_empty() {
                 differences.insert(versions[0].label(), of_table);
             }

@@ -11,10 +11,9 @@ use super::{
 use crate::checks::state::batching::Dependence;
 use crate::checks::state::changes::RowChange;
 use crate::checks::state::dead_letters::dlq_events;
-use crate::checks::state::diff::rows;
 use crate::checks::state::incomparable::Incomparable;
 use crate::checks::state::questions::{Question, describe};
-use crate::checks::state::{StateSpec, recorded_tables};
+use crate::checks::state::{StateSpec, recorded_tables, rows};
 use crate::checks::{Examination, format_count, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::checkpoint::Checkpoint;

@@ -4,9 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::holds::HoldPoints;
-use crate::checks::state::diff::rows;
 use crate::checks::state::order::topics_by_event;
-use crate::checks::state::{StateSpec, footprints, recorded_tables};
+use crate::checks::state::{StateSpec, footprints, recorded_tables, rows};
 use crate::evidence::History;
 use crate::evidence::event::footprint::{Footprint, KEY_FIELD, Statement};
 use crate::evidence::event::table::{Table, TableKind};

@@ -234,21 +234,20 @@ impl RiskRun<'_> {
         else {
             return Assessment::NoEvidence;
         };
-        let published = self.histories[0].published_positions();
-        if !bad.events.iter().all(|event| published.contains_key(event)) {
-            return Assessment::NoEvidence;
-        }
-        let unfinished = bad.unfinished_events(self.spec, self.histories);
-        // A pause with every effect in place only leaves the message unacknowledged. A loop counts
-        // whatever the rows show.
-        let is_harmful = |kind: &Standstill| unfinished.is_some() || *kind != Standstill::Stall;
+        let unfinished = bad.unfinished_events(self.spec);
+        // A pause is harmless only if nothing but the bad message is left unacknowledged. A loop
+        // counts whatever the rows show.
+        let has_work_left = unfinished.is_some() || !bad.unacknowledged.is_empty();
+        let is_harmful = |kind: &Standstill| has_work_left || *kind != Standstill::Stall;
         if let Some(standstill) = bad.standstill.filter(is_harmful) {
             let candidates = [unfinished.unwrap_or_default(), bad.unacknowledged];
             let waiting = candidates.into_iter().find(|events| !events.is_empty());
             let waiting = waiting.unwrap_or(bad.events);
             return Assessment::Observed(Evidence::Stopped { standstill, waiting });
         }
-        if unfinished.is_some() {
+        let published = self.histories[0].published_positions();
+        let is_published = bad.events.iter().all(|event| published.contains_key(event));
+        if !is_published || unfinished.is_some() || bad.has_dead_letters {
             return Assessment::NoEvidence;
         }
         if let Some(event) = bad.events.intersection(&bad.dropped).next()

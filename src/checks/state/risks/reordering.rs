@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use super::{Assessment, Evidence, RiskRun};
 use crate::checks::state::dead_letters::{dlq_events, redriven_events};
-use crate::checks::state::diff::rows;
 use crate::checks::state::order::{spans_topics, topics_by_event};
-use crate::checks::state::recorded_tables;
+use crate::checks::state::{recorded_tables, rows};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::{Table, TableKind};

@@ -137,7 +137,7 @@ fn stopping_at_a_bad_message_is_a_risk_and_harming_a_neighbour_is_a_failure() {
     let judge = |records: &[Timed]| after_bad_message(records, &[payments(ALL_PAID)]);
     let first = || payments("order=e-0001");
     assert_eq!(judge(&[payments(ALL_PAID), offset(4)]), (Holds, Some(false)));
-    assert_eq!(judge(&[payments(ALL_PAID), offset(1), timeout(30)]), (Holds, Some(false)));
+    assert_eq!(judge(&[payments(ALL_PAID), offset(1), timeout(30)]), (Holds, Some(true)));
     assert_eq!(judge(&[first(), offset(1), crash(), crash(), timeout(2)]), (Holds, Some(true)));
     let crashing = [payments(ALL_PAID), offset(1), crash(), crash(), timeout(2)];
     assert_eq!(judge(&crashing), (Holds, Some(true)));
@@ -365,7 +365,7 @@ fn a_stop_that_is_allowed_is_a_risk_and_skipping_events_is_a_failure() {
 #[test]
 fn an_accepted_bad_message_may_take_the_last_item_from_a_good_event() {
     let inbox = |rows| stored(TableKind::Database, "inbox", rows);
-    let judge = |shares_data: bool, handled| {
+    let judge = |shares_data: bool, handled, sold| {
         let count = json!({
             "text": "", "table": "payments", "reads": shares_data, "writes": false,
             "commits": false, "has_id": false, "fields": [],
@@ -379,8 +379,7 @@ fn an_accepted_bad_message_may_take_the_last_item_from_a_good_event() {
             (1, json!({"footprint": footprint}))
         }));
         let reference = history(3, &usual);
-        let sold = payments("order=e-0001, order=e-0004, order=e-0002");
-        let run = history(4, &[inbox(handled), sold, offset(4)]);
+        let run = history(4, &[inbox(handled), payments(sold), offset(4)]);
         let spec = StateSpec {
             bad_message_before: Some(2),
             may_stop: Some(Risk::BadField),
@@ -389,9 +388,22 @@ fn an_accepted_bad_message_may_take_the_last_item_from_a_good_event() {
         };
         spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0.finding.result
     };
-    assert_eq!(judge(true, ALL_PAID), Holds);
-    assert_eq!(judge(false, ALL_PAID), Violated);
-    assert_eq!(judge(true, "order=e-0001, order=e-0002"), Violated);
+    let displaced = "order=e-0001, order=e-0004, order=e-0002";
+    assert_eq!(judge(true, ALL_PAID, displaced), Holds);
+    assert_eq!(judge(false, ALL_PAID, displaced), Violated);
+    assert_eq!(judge(true, "order=e-0001, order=e-0002", displaced), Violated);
+
+    // The bad message, e-0004, comes second.
+    let all_handled = "order=e-0001, order=e-0002, order=e-0003, order=e-0004";
+    let refused = "order=e-0001, order=e-0002 refused=t, order=e-0003 refused=t";
+    for (handled, sold, expected) in [
+        (all_handled, "order=e-0001", Violated),
+        (all_handled, "order=e-0001, order=e-0004", Violated),
+        (all_handled, "order=e-0004, order=e-0002, order=e-0003", Violated),
+        (refused, "order=e-0001, order=e-0004", Holds),
+    ] {
+        assert_eq!(judge(true, handled, sold), expected, "{handled}; {sold}");
+    }
 }
 
 fn used(setting: Value) -> Timed {
