@@ -2,6 +2,7 @@
 //! scenarios that use it. The meanings come from the schemas, and so from doc comments.
 
 mod catalogue;
+mod comparison_rules;
 mod concepts;
 mod options;
 mod risks;
@@ -71,11 +72,12 @@ pub fn list() -> String {
 }
 
 /// The names that are in no schema.
-fn other_groups() -> [(&'static str, Vec<&'static str>); 4] {
+fn other_groups() -> [(&'static str, Vec<&'static str>); 5] {
     [
         ("concepts", concepts::names()),
         ("likely causes", catalogue::cause_names()),
         ("risks and warnings", risks::names()),
+        ("comparison rules", comparison_rules::names()),
         ("scenarios of `try`", glossary::fixed_names()),
     ]
 }
@@ -115,6 +117,7 @@ impl Explanations {
         sections.extend(concepts::explain(name));
         sections.extend(catalogue::explain_cause(name));
         sections.extend(risks::explain(name));
+        sections.extend(comparison_rules::explain(name));
         sections.extend(scenarios::of_service(name));
         sections.extend(options::explain(name, &self.loaded.libraries));
         for keyword in self.keywords.lookup(name) {

@@ -24,6 +24,7 @@ mod race;
 pub(crate) mod result;
 pub(crate) mod risks;
 mod rows;
+pub(crate) mod rulings;
 pub(super) mod sections;
 mod stall;
 #[cfg(test)]
@@ -63,6 +64,7 @@ impl ServiceResult {
             discovered: run.facts.discovered.clone(),
             footprint: run.footprint.clone(),
             comparison: run.comparison(),
+            rulings: run.rulings(),
             warnings: run.warnings(),
             not_tested: run.not_tested(),
             suite: run.facts.suite.clone(),

@@ -9,7 +9,8 @@ use super::comparison::Comparison;
 use super::discovered::Discovered;
 use super::explanation::Explanation;
 use super::facts::Combination;
-use crate::checks::state::ignored::IgnoreReason;
+use super::rulings::RuledDifferences;
+use crate::checks::state::baseline::IgnoreReason;
 use crate::checks::state::risks::Risk;
 use crate::names::{Cause, Outcome};
 use crate::reports::timeline::EventTimeline;
@@ -39,6 +40,9 @@ pub(crate) struct ServiceResult {
     pub ignored_columns: BTreeMap<String, IgnoreReason>,
     /// The columns that were compared with a tolerance.
     pub timed_columns: BTreeSet<String>,
+    /// The differences that a rule has excused, or has kept from failing.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rulings: Vec<RuledDifferences>,
     pub warnings: Vec<String>,
     pub not_tested: Vec<String>,
     /// The suite file that `try` or `chaos` saved.
@@ -188,7 +192,7 @@ pub(crate) struct InconclusiveGroup {
     #[serde(skip)]
     pub explanation: Explanation,
     /// The lines of YAML that answer its questions. The reason of each cell names them too.
-    #[serde(skip)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub settings: Vec<String>,
     pub scenario: Scenario,
     pub also_in: Vec<Scenario>,

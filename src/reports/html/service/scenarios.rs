@@ -6,6 +6,7 @@ use super::{Page, field, list, prose, timeline};
 use crate::names::Outcome;
 use crate::reports::html::{MAX_CELLS_BYTES, RESERVED_BYTES_PER_CELL, cell, plots};
 use crate::reports::service::result::Scenario;
+use crate::reports::service::rulings::RuledDifferences;
 use crate::reports::text::{escape_line, escape_short};
 use crate::reports::{long_runs, wording};
 use crate::verdict::{CellReport, FaultReport};
@@ -77,6 +78,8 @@ impl Page<'_> {
         let finding = self.result.finding_of(&cell.id);
         let mut failures = finding.into_iter().flat_map(|finding| finding.failures());
         let failure = failures.find(|failure| failure.scenario.cell == cell.id);
+        let rulings = self.result.rulings.iter().filter(|ruled| ruled.cell == cell.id);
+        let rulings = Vec::from_iter(rulings.map(RuledDifferences::describe));
         html! {
             @if let Some(finding) = finding {
                 dt { "Finding" }
@@ -92,6 +95,7 @@ impl Page<'_> {
             } @else {
                 (field("Result", prose(reason(cell))))
             }
+            (field("Rules", list(&rulings)))
         }
     }
 }
