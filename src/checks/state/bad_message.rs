@@ -10,38 +10,16 @@ use super::diff::Difference;
 use super::races::sharing::Sharing;
 use super::risks::Risk;
 use super::rules::{Case, Ruling};
+use super::standstill::{Standstill, standstill};
 use super::{StateSpec, footprints, recorded_tables, rows, topics};
-use crate::checks::queries::{final_reads_done, is_timeout, retry_topic_backlog, source_positions};
-use crate::completion::limits::{STOP_EXITS, STOP_PAUSE};
-use crate::completion::rules::start_up::is_idle_exit;
+use crate::checks::queries::{is_timeout, retry_topic_backlog, source_positions};
 use crate::evidence::History;
-use crate::evidence::event::decision::{Decision, Stall};
 use crate::evidence::event::names::UsedNames;
 use crate::evidence::event::table::{Table, events_in};
-use crate::evidence::event::{Event, FaultStage, ReadKind, Record};
+use crate::evidence::event::{Event, ReadKind};
 use crate::evidence::secrets::is_generated;
 use crate::names::TopicRole;
 use crate::names::event_id::ordinal_of;
-
-/// How a service showed that it would not finish its work.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Standstill {
-    CrashLoop { exits: usize },
-    RedeliveryLoop,
-    Stall,
-}
-
-impl From<Stall> for Standstill {
-    fn from(stall: Stall) -> Self {
-        match stall {
-            Stall::CrashLoop { exits } | Stall::RepeatingCrashLoop { exits } => {
-                Self::CrashLoop { exits }
-            }
-            Stall::RedeliveryLoop { .. } => Self::RedeliveryLoop,
-            Stall::Pause { .. } | Stall::AtBadMessage { .. } => Self::Stall,
-        }
-    }
-}
 
 /// The bad messages of a run, and what became of the work around them.
 pub(super) struct BadMessage<'a> {
@@ -51,8 +29,8 @@ pub(super) struct BadMessage<'a> {
     pub(super) events: BTreeSet<String>,
     /// Set if good events may still be waiting.
     pub(super) standstill: Option<Standstill>,
-    /// Whether good events are in the DLQ, so that their rows cannot be expected.
-    pub(super) has_dead_letters: bool,
+    /// The good events that are in the DLQ, so that their rows cannot be expected.
+    pub(super) dead_lettered: BTreeSet<String>,
     /// The good events that the service should have acknowledged, and has not.
     pub(super) unacknowledged: BTreeSet<String>,
     /// The events that were acknowledged without any effect.
@@ -119,7 +97,7 @@ impl<'a> BadMessage<'a> {
             .standstill(history)
             .filter(|kind| has_backlog || has_queue || *kind != Standstill::Stall)
             .or(waits_unseen.then_some(Standstill::Stall));
-        let has_dead_letters = !spec.diverted(history, histories[1]).is_empty();
+        let dead_lettered = spec.diverted(history, histories[1]);
         if is_self_managed {
             unacknowledged.clear();
         }
@@ -131,7 +109,7 @@ impl<'a> BadMessage<'a> {
             histories,
             events,
             standstill,
-            has_dead_letters,
+            dead_lettered,
             unacknowledged,
             dropped,
             other_results: OnceCell::new(),
@@ -181,8 +159,8 @@ impl<'a> BadMessage<'a> {
     /// Whether a good event that lacks its row in the case's table shows signs of a refusal.
     ///
     /// Either it has another result, such as the status `rejected`, or the bad messages have taken
-    /// its place: they came first, and have at least as many rows there as good events lack. A batch
-    /// that fails between two tables has neither sign, although the first table has all its ids.
+    /// its place: they came first, and have at least as many rows there as good events lack. A
+    /// batch that fails between two tables has neither sign, although the first table has all its ids.
     fn is_refused(&self, event: &String, case: &Case<'_>) -> bool {
         let stored = events_in([case.actual()].into_iter());
         let lacking = &events_in([case.expected()].into_iter()) - &stored;
@@ -195,7 +173,7 @@ impl<'a> BadMessage<'a> {
 }
 
 /// `None` unless the scenario has a bad message.
-fn published<'a>(case: &Case<'a>) -> Option<&'a BadMessage<'a>> {
+pub(super) fn published<'a>(case: &Case<'a>) -> Option<&'a BadMessage<'a>> {
     case.facts.bad_message.filter(|bad| !bad.events.is_empty())
 }
 
@@ -277,67 +255,10 @@ fn has_amount_of_another(change: &RowChange, history: &History) -> bool {
         && others.any(|other| other.amount.is_some_and(|amount| actual.parse() == Ok(amount)))
 }
 
-pub(super) fn may_follow_from_dead_letters(difference: &Difference, case: &Case<'_>) -> bool {
-    published(case).is_some_and(|bad| bad.has_dead_letters && !bad.is_harm(difference))
-}
-
 /// Whether an acknowledged event may still wait in a topic, as in a repartition topic.
 fn has_internal_queue(history: &History) -> bool {
     let mut written = UsedNames::all_in(history).flat_map(|used| &used.written);
     written.any(|write| write.is_internal && !write.is_compacted)
-}
-
-/// How the service stopped after its first delivery.
-fn standstill(history: &History) -> Option<Standstill> {
-    if !final_reads_done(history) {
-        return None;
-    }
-    // A fault can take the place of the first delivery.
-    let is_delivery = |record: &Record| match &record.event {
-        Event::Fault(step) => matches!(step.stage, FaultStage::FrameStruck { .. }),
-        other => matches!(other, Event::Delivered { .. }),
-    };
-    let first_delivery = history.records().iter().position(is_delivery)?;
-    let records = &history.records()[first_delivery..];
-    let decided = records.iter().find_map(|record| match &record.event {
-        Event::Decided(Decision::Stalled(stall)) => Some(Standstill::from(*stall)),
-        _ => None,
-    });
-    decided.or_else(|| undecided_standstill(history, records))
-}
-
-/// What the service did after its last acknowledgment. The runner records no stall at a deadline
-/// or without a backlog, and recorded none up to 0.3.0.
-fn undecided_standstill(history: &History, records: &[Record]) -> Option<Standstill> {
-    let mut progress_us = records.first()?.at_us;
-    let receivers = BTreeSet::from_iter(history.events().filter_map(|event| match event {
-        Event::Delivered { process, .. } => Some(process),
-        _ => None,
-    }));
-    let mut most_acknowledged = 0;
-    let mut exits = 0;
-    let mut is_stalled = false;
-    for Record { at_us, event, .. } in records {
-        match event {
-            Event::Progressed { acknowledged, .. } if *acknowledged > most_acknowledged => {
-                most_acknowledged = *acknowledged;
-                progress_us = *at_us;
-                exits = 0;
-            }
-            Event::ProgramExited { process, exit, .. }
-                if is_idle_exit(*exit, receivers.contains(process)) => {}
-            Event::ProgramExited { .. } => exits += 1,
-            Event::CapReached { .. } => return Some(Standstill::RedeliveryLoop),
-            _ if is_timeout(event) => {
-                is_stalled = at_us.saturating_sub(progress_us) >= STOP_PAUSE.as_micros() as u64;
-            }
-            _ => {}
-        }
-    }
-    if exits >= STOP_EXITS {
-        return Some(Standstill::CrashLoop { exits });
-    }
-    is_stalled.then_some(Standstill::Stall)
 }
 
 /// The events that the broker will not deliver again.

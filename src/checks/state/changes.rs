@@ -152,7 +152,10 @@ impl StateSpec {
     /// A table has no changed rows if it cannot be compared, or if rules explain them.
     pub(super) fn table_changes(&self, comparison: &Comparison<'_>) -> TableChanges {
         let [table, first, second] = &*comparison.versions;
-        let has_expected_row = |ruled: &&RuledDifference| !matches!(&ruled.ruling, Ruling::Undecided(reason) if reason.lacks_expected_rows());
+        let has_expected_row = |ruled: &&RuledDifference| match &ruled.ruling {
+            Ruling::Undecided(reason) => !reason.lacks_expected_rows(),
+            _ => true,
+        };
         let shown = comparison.unexplained().filter(has_expected_row);
         let rows = Vec::from_iter(shown.map(|ruled| ruled.difference.change.clone()));
         let writes = if self.learned.batching.varies_writes(first) || self.is_table_topic(first) {

@@ -49,10 +49,11 @@ mod seeded;
 #[cfg(test)]
 mod seeded_tests;
 pub(crate) mod serial_defects;
+mod set_aside;
 #[cfg(test)]
 mod source_tests;
 pub(crate) mod sources;
-mod stored_failures;
+mod standstill;
 mod table_topics;
 #[cfg(test)]
 mod tests;

@@ -17,11 +17,16 @@ use crate::evidence::event::{AuditRow, ReadKind};
 use crate::names::Operation;
 use crate::names::event_id::ordinal_of;
 
-/// The rule for a table on which no witness run has ruled.
-pub(super) fn unordered_delivery(case: &Case<'_>) -> Option<Incomparable> {
+pub(super) fn unproven_order(case: &Case<'_>) -> Option<Incomparable> {
     let Case { spec, table, .. } = case;
-    let (actual, expected) = (case.actual(), case.expected());
-    if case.facts.finished?.is_same_order || spec.learned.testimony.has_ruled_on(actual) {
+    let run = case.facts.finished?;
+    let actual = case.actual();
+    let expected = case.expected();
+    let testimony = &spec.learned.testimony;
+    if testimony.is_undecided_on(actual) {
+        return Some(Incomparable::Interleaved(actual.label()));
+    }
+    if run.is_same_order || testimony.has_ruled_on(actual) {
         return None;
     }
     // Where writes cannot be counted, only a sum or a control shows a missing or extra one.

@@ -9,7 +9,7 @@ use super::comparison::{Comparison, RunComparison};
 use super::diff::Difference;
 use super::incomparable::Incomparable;
 use super::questions::{Question, describe};
-use super::rules::{Ruling, STORED_FAILURE};
+use super::rules::{Ruling, SET_ASIDE};
 use super::{EventAttribution, StateSpec, rows};
 use crate::checks::Examination;
 use crate::checks::finding::{Tally, format_count, format_ids};
@@ -94,7 +94,7 @@ impl StateSpec {
         }
         let mut rules =
             judged.iter().flat_map(|table| &table.differences).filter_map(|one| one.rule);
-        if rules.any(|rule| rule.name == STORED_FAILURE) {
+        if !run.stored_failures.is_empty() && rules.any(|rule| rule.name == SET_ASIDE) {
             let events = format_ids(&run.stored_failures);
             warnings.push(format!("{events} was given up, and stored as failed"));
         }

@@ -59,6 +59,10 @@ impl Testimony {
         self.rulings.contains_key(&table.label())
     }
 
+    pub(in crate::checks::state) fn is_undecided_on(&self, table: &Table) -> bool {
+        matches!(self.rulings.get(&table.label()), Some(Ruling::Undecided(_)))
+    }
+
     /// Whether a column that varies between the references was compared with the witness.
     pub(in crate::checks::state) fn has_compared(&self, table: &Table, column: &String) -> bool {
         let ruling = self.rulings.get(&table.label());
@@ -77,23 +81,15 @@ impl Testimony {
     }
 }
 
-/// The search for a witness compares tables too, and must not rely on its own result.
-fn ruling_on<'a>(case: &Case<'a>) -> Option<&'a Ruling> {
-    case.facts.finished?;
-    case.spec.learned.testimony.rulings.get(&case.actual().label())
-}
-
 pub(in crate::checks::state) fn has_another_order(case: &Case<'_>) -> bool {
     // Only the references can compare times, and only if the rows are otherwise theirs.
     let has_only_times = case.table.differences.iter().all(|difference| difference.is_time);
     // A fault moves a time through an extra or missing write, which no other order explains.
     let has_moved_time = has_only_times && case.actual().writes != case.expected().writes;
-    matches!(ruling_on(case), Some(Ruling::Explained | Ruling::Excused)) && !has_moved_time
-}
-
-pub(in crate::checks::state) fn interleaving(case: &Case<'_>) -> Option<Incomparable> {
-    let is_undecided = matches!(ruling_on(case)?, Ruling::Undecided(_));
-    is_undecided.then(|| Incomparable::Interleaved(case.actual().label()))
+    // The search for a witness compares tables too, and must not rely on its own result.
+    let testimony = case.facts.finished.map(|_| &case.spec.learned.testimony);
+    let ruling = testimony.and_then(|testimony| testimony.rulings.get(&case.actual().label()));
+    matches!(ruling, Some(Ruling::Explained | Ruling::Excused)) && !has_moved_time
 }
 
 /// `is_ordered` is whether the broker promises to deliver in publish order.

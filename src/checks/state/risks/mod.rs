@@ -14,9 +14,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::StateSpec;
-use super::bad_message::{BadMessage, Standstill};
+use super::bad_message::BadMessage;
 use super::batching::Dependence;
 use super::kinds::kinds;
+use super::standstill::Standstill;
 use crate::checks::format_ids;
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind};
@@ -247,7 +248,7 @@ impl RiskRun<'_> {
         }
         let published = self.histories[0].published_positions();
         let is_published = bad.events.iter().all(|event| published.contains_key(event));
-        if !is_published || unfinished.is_some() || bad.has_dead_letters {
+        if !is_published || unfinished.is_some() || !bad.dead_lettered.is_empty() {
             return Assessment::NoEvidence;
         }
         if let Some(event) = bad.events.intersection(&bad.dropped).next()

@@ -15,7 +15,7 @@ mod table;
 use std::collections::BTreeSet;
 
 pub(crate) use self::table::RULES;
-pub(super) use self::table::STORED_FAILURE;
+pub(super) use self::table::SET_ASIDE;
 use super::StateSpec;
 use super::bad_message::BadMessage;
 use super::diff::Difference;

@@ -1,6 +1,6 @@
 //! Generates the manual's lists of rules.
 
-use super::RULES;
+use super::{RULES, Test};
 use crate::manual;
 
 const SOURCE: &str = "src/checks/state/rules/table.rs";
@@ -20,7 +20,12 @@ fn the_architecture_page_has_the_rules_in_their_order() {
     let mut list = String::new();
     for (number, rule) in (1..).zip(RULES) {
         let summary = rule.meaning.split_inclusive(". ").next().unwrap_or_default().trim_end();
-        list += &format!("{number}. `{}` ({}). {summary}\n", rule.name, rule.ruling_name());
+        let is_for_table = matches!(
+            rule.test,
+            Test::ExcuseTable(_) | Test::AskAboutTable(_) | Test::UndecidedTable(_)
+        );
+        let scope = if is_for_table { ", whole table" } else { "" };
+        list += &format!("{number}. `{}` ({}{scope}). {summary}\n", rule.name, rule.ruling_name());
     }
     manual::assert_generated("docs/architecture.md", SOURCE, &list);
 }

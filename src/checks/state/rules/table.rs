@@ -1,25 +1,26 @@
 //! The rules for differences, in the order in which they are applied. The manual's list and
 //! `ackproof explain` are generated from them.
 //!
-//! A stop comes first, so that no excuse can hide work that is waiting. The excuses follow, then the
-//! questions, and last the reasons for which a difference may be no bug although nothing shows that.
-//! `dead-letter-table` and `late-writes` must explain every open difference, so they end the list.
+//! A stop comes first, so that no excuse can hide work that is waiting. The excuses follow, then
+//! the questions, and then the reasons for which a difference may be no bug although nothing shows
+//! that. `dead-letter-table` and `late-writes` must explain every open difference, so they end the
+//! list.
 
 use super::{Rule, Test};
 use crate::checks::state::races::free_run;
 use crate::checks::state::{
     attempts, bad_message, check_ins, dead_letters, late_effects, offset_columns, order, pending,
-    stored_failures, topics, undeclared_dlq,
+    set_aside, topics, undeclared_dlq,
 };
 
-pub(in crate::checks::state) const STORED_FAILURE: &str = "stored-failure";
+pub(in crate::checks::state) const SET_ASIDE: &str = "set-aside";
 
 pub(crate) const RULES: &[Rule] = &[
     Rule {
         name: "stopped",
-        meaning: "The service has stopped at a bad message, an expired offset or a refused fetch, \
-            and its work is unfinished. The scenario reports that risk. An event that was repeated, \
-            or acknowledged without any effect, still fails.",
+        meaning: "The service stalls, crashes or retries for ever at a bad message, an expired \
+            offset or a refused fetch, and the row belongs to its unfinished work. An event that \
+            was processed twice, or acknowledged without any effect, still fails.",
         example: "A consumer retries a batch for ever, because one name in it is too long. The \
             rows of the other events are missing.",
         test: Test::Risk(bad_message::waits_behind_stop),
@@ -33,16 +34,17 @@ pub(crate) const RULES: &[Rule] = &[
     },
     Rule {
         name: "extra-dead-letter",
-        meaning: "The DLQ has a message that is no dead letter without faults. The effects of its \
-            event are judged separately.",
+        meaning: "The DLQ has a message for an event that the fault-free runs do not dead-letter. \
+            The effects of that event are judged separately.",
         example: "A consumer dead-letters an event during a database outage, and stores it after \
             the redrive.",
         test: Test::Excuse(topics::is_extra_dead_letter),
     },
     Rule {
         name: "bad-message-row",
-        meaning: "After a bad message, a row is new and names no valid event, has changed although \
-            no valid event writes it, or is in a table that is not written without faults.",
+        meaning: "After a bad message, the row can only be about that message. It is new and names \
+            no valid event, or no valid event writes it, or the fault-free runs never write its \
+            table.",
         example: "A consumer stores an unparsable message in its table `rejected`.",
         test: Test::Excuse(bad_message::is_own_row),
     },
@@ -55,41 +57,29 @@ pub(crate) const RULES: &[Rule] = &[
     },
     Rule {
         name: "accepted-bad-field",
-        meaning: "The service may accept a message with one bad field, which then changes shared \
-            rows, or takes what a valid event needed. A valid event still fails if it was repeated, \
-            has the amount of another, or lacks a row without any sign of a refusal.",
+        meaning: "A message with one bad field can have changed shared rows, or used up a resource \
+            such as the last seat. A valid event still fails if it was processed twice, is stored \
+            with the amount of another event, or lacks a row with no sign that the service refused \
+            it.",
         example: "A booking without its optional note takes the last seat, and a later one is \
             refused.",
         test: Test::Excuse(bad_message::may_follow_from_acceptance),
     },
     Rule {
-        name: "dead-lettered-neighbour",
-        meaning: "Valid events went to the DLQ with a bad message, so their effects are missing. An \
-            event that was repeated, or acknowledged without any effect, still fails.",
-        example: "A batch consumer dead-letters a whole batch, because one message is unparsable.",
-        test: Test::Excuse(bad_message::may_follow_from_dead_letters),
-    },
-    Rule {
         name: "another-order",
-        meaning: "The broker may reorder the events, and a witness run in the order of the commits \
-            has the same rows. If none has, the overlaps pass, and only columns that depend on \
-            order differ.",
+        meaning: "The broker may reorder events, and a serial run in the order of the commits (a \
+            witness run) has the same rows. Without such a run, the rule applies only if the \
+            overlaps pass and all differing columns depend on order.",
         example: "Two customers want the last item, and after a crash the other one gets it.",
         test: Test::ExcuseTable(free_run::has_another_order),
     },
     Rule {
-        name: "interleaved-transactions",
-        meaning: "Events took turns with their transactions, and no witness run or overlap shows \
-            whether their rows are right.",
-        example: "A saga refuses a trip for a seat that another trip frees later.",
-        test: Test::UndecidedTable(free_run::interleaving),
-    },
-    Rule {
-        name: STORED_FAILURE,
-        meaning: "After an error that no retry cures, the service has stored that an event failed. \
-            That event may lack its effects.",
+        name: SET_ASIDE,
+        meaning: "An event lacks its effects, because the service has set it aside where it may. \
+            It has dead-lettered the event with a bad message, or stored it as failed after an \
+            error that no retry cures.",
         example: "An API answers 403, and the consumer sets the order's status to `failed`.",
-        test: Test::Excuse(stored_failures::explains),
+        test: Test::Excuse(set_aside::explains),
     },
     Rule {
         name: "check-in-table",
@@ -99,8 +89,9 @@ pub(crate) const RULES: &[Rule] = &[
     },
     Rule {
         name: "attempt-record",
-        meaning: "After a fault or a conflict, a table has only raised a number that is otherwise \
-            constant, or gained rows with another outcome.",
+        meaning: "After a fault or a transaction conflict, a table differs only in its record of \
+            retries. A number that is otherwise constant has grown, or further rows have another \
+            status.",
         example: "`jobs.attempts` is 2 for the job whose call failed, and 1 for all others.",
         test: Test::AskAboutTable(attempts::questions),
     },
@@ -112,11 +103,12 @@ pub(crate) const RULES: &[Rule] = &[
         test: Test::AskAboutTable(offset_columns::questions),
     },
     Rule {
-        name: "unordered-delivery",
-        meaning: "The broker may have reordered the events, and no witness run has decided. The \
-            table has its usual numbers of rows and writes, but other values.",
-        example: "On a shared subscription under `chaos`, `accounts.last_order` names another order.",
-        test: Test::UndecidedTable(order::unordered_delivery),
+        name: "unproven-order",
+        meaning: "The broker may have reordered the events, but no witness run shows whether the \
+            rows are right. Either the transactions of several events were interleaved, or the \
+            table has its usual numbers of rows and writes.",
+        example: "Under `chaos` on a shared subscription, `accounts.last_order` has another value.",
+        test: Test::UndecidedTable(order::unproven_order),
     },
     Rule {
         name: "pending-job",
@@ -140,8 +132,8 @@ pub(crate) const RULES: &[Rule] = &[
     },
     Rule {
         name: "late-writes",
-        meaning: "Every table that still differs gets its writes late in another run, and this run \
-            ended sooner than that.",
+        meaning: "In another run, the service wrote each remaining table only after a delay, and \
+            this run ended before that delay had passed.",
         example: "A timer adds up the totals every 25 s.",
         test: Test::AskAboutTable(late_effects::questions),
     },

@@ -1,12 +1,12 @@
-//! Excuses the events that a service has given up and stored as failed. After an error that no
-//! retry cures, only work that vanishes without a trace is a failure.
+//! Excuses the events that a service has set aside, where a scenario allows that. After an error
+//! that no retry cures, or beside a bad message, only work that vanishes without a trace fails.
 
 use std::collections::BTreeSet;
 
 use super::changes::RowChange;
 use super::diff::Difference;
-use super::rules::{Case, FinishedRun};
-use super::{StateSpec, recorded_tables, rows};
+use super::rules::Case;
+use super::{StateSpec, bad_message, recorded_tables, rows};
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind};
 
@@ -63,10 +63,13 @@ fn traced_events(difference: &Difference, table: &Table) -> Vec<String> {
     }
 }
 
-pub(super) fn explains(Difference { change, events, .. }: &Difference, case: &Case<'_>) -> bool {
-    let Some(FinishedRun { stored_failures: failed, .. }) = case.facts.finished else {
-        return false;
-    };
+pub(super) fn explains(difference: &Difference, case: &Case<'_>) -> bool {
+    let stored = case.facts.finished.map(|run| &run.stored_failures);
+    let dead_lettered = bad_message::published(case).map(|bad| &bad.dead_lettered);
+    stored.into_iter().chain(dead_lettered).any(|events| is_work_of(events, difference))
+}
+
+fn is_work_of(failed: &BTreeSet<String>, Difference { change, events, .. }: &Difference) -> bool {
     if failed.is_empty() || !events.duplicated.is_empty() {
         return false;
     }
