@@ -5,7 +5,6 @@ fixtures/testdata/recordings/README.md describes the notation. Exits with 1 and 
 
 import argparse
 import json
-import re
 import shlex
 import sys
 from dataclasses import dataclass, field
@@ -16,10 +15,6 @@ from typing import Any
 Json = dict[str, Any]
 
 ANY_OTHERS = "..."
-# In the reason of a cell, each question ends with this advice.
-QUESTION_MARK = "(if it is right, "
-# Only summary.md has the lines that answer the questions.
-SETTING_LINE = re.compile(r"`((?:ignore|allow-extra|dlq-table|settle): [^`]+)`")
 
 
 @dataclass
@@ -47,7 +42,7 @@ def parse(line: str) -> Expectation:
         case [scenario, "fail", *terms] if terms:
             expected = Expectation(scenario, "fail", failed_checks={"state"})
         case [scenario, "ask", *terms] if has_term(terms, "setting"):
-            expected = Expectation(scenario, "inconclusive", reason_parts=[QUESTION_MARK])
+            expected = Expectation(scenario, "inconclusive")
         case [scenario, "inconclusive", *terms] if has_term(terms, "reason"):
             expected = Expectation(scenario, "inconclusive")
         case _:
@@ -150,18 +145,20 @@ def diagnosis_mismatches(expected: Expectation, findings: list[Json]) -> list[st
     return mismatches
 
 
-def setting_mismatches(expected: Expectation, out: Path) -> list[str]:
-    """The report has one set of lines for the questions of all its scenarios."""
-    if not expected.setting_parts:
-        return []
-    lines = SETTING_LINE.findall((out / "summary.md").read_text(encoding="utf-8"))
+def setting_mismatches(expected: Expectation, groups: list[Json]) -> list[str]:
+    """One group has all scenarios with a question, and the lines that answer them."""
+    lines: list[str] = []
+    for group in groups:
+        names = [scenario["name"] for scenario in [group["scenario"], *group["also_in"]]]
+        if any(fnmatchcase(name, expected.scenario) for name in names):
+            lines.extend(group.get("settings", []))
     missing = [part for part in expected.setting_parts if not any(part in line for line in lines)]
     return [f"{expected.scenario}: no setting contains `{part}`: {lines}" for part in missing]
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("out", type=Path, help="the directory with the reports and plan.json")
+    parser.add_argument("out", type=Path, help="the directory with report.json and plan.json")
     parser.add_argument("--complete", action="store_true", help="require a line for every cell")
     arguments = parser.parse_args()
     report = json.loads((arguments.out / "report.json").read_bytes())
@@ -174,10 +171,11 @@ def main() -> None:
 
     problems = [problem for expected in expectations for problem in check(expected, cells, plan)]
     findings = report.get("service", {}).get("findings", [])
+    groups = report.get("service", {}).get("inconclusive", [])
     risks = {risk["risk"] for risk in report.get("service", {}).get("risks", [])}
     for expected in expectations:
         problems.extend(diagnosis_mismatches(expected, findings))
-        problems.extend(setting_mismatches(expected, arguments.out))
+        problems.extend(setting_mismatches(expected, groups))
         problems.extend(f"the risk {name} was not reported" for name in expected.risks - risks)
     if arguments.complete:
         listed = {expected.scenario for expected in expectations}

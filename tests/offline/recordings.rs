@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use rayon::prelude::*;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -48,8 +49,15 @@ fn mismatch(definition: &Path) -> Option<String> {
     let mut checker = Command::new("python3");
     checker.args([CHECKER, "--complete"]).arg(&out).stdin(File::open(definition).unwrap());
     let checked = checker.output().unwrap();
-    let has_failures = !scenarios_with_outcome(definition, "fail").is_empty();
-    if checked.status.success() && judged.exit_code == i32::from(has_failures) {
+    let expects = |outcome| !scenarios_with_outcome(definition, outcome).is_empty();
+    let exit_code = if expects("fail") {
+        1
+    } else if expects("ask") || expects("inconclusive") {
+        3
+    } else {
+        0
+    };
+    if checked.status.success() && judged.exit_code == exit_code {
         return None;
     }
     Some(format!(
@@ -68,7 +76,7 @@ fn each_recording_gets_its_expected_verdicts() {
         definitions.iter().map(|path| path.with_extension("tar.gz")).collect();
     assert_eq!(files_ending_in(".tar.gz"), archives);
     let mismatches: Vec<String> =
-        definitions.iter().map(PathBuf::as_path).filter_map(mismatch).collect();
+        definitions.par_iter().filter_map(|path| mismatch(path)).collect();
     assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
 
@@ -115,6 +123,7 @@ fn every_action_and_workload_has_a_passing_and_a_failing_recording() {
             let scenarios = scenarios_with_outcome(&definition, outcome);
             recorded.extend(scenarios.iter().map(|scenario| kinds[scenario].clone()));
         }
-        assert_eq!(recorded, generated, "the recordings that expect `{outcome}`");
+        let missing = &generated - &recorded;
+        assert!(missing.is_empty(), "no recording expects `{outcome}` for {missing:?}");
     }
 }

@@ -5,6 +5,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use rayon::prelude::*;
+
 use super::tests::parse;
 use crate::drivers::generated;
 
@@ -35,9 +37,15 @@ fn assert_same_suite(definition: &Path) {
     let arguments: Vec<&str> = text.lines().filter(|line| line.starts_with("--")).collect();
     let expectations = text.lines().filter(|line| line.starts_with(char::is_alphabetic));
     let scenarios: Vec<&str> = expectations.filter_map(|line| line.split(' ').next()).collect();
+    // Fault-free runs that fail or disagree lead to no scenario.
+    if scenarios == ["fault-free"] {
+        return;
+    }
     let line = format!("--only {} {}", scenarios.join(","), arguments.join(" "));
     let test = parse(dir.path(), &line).expect("a service");
     let derived = test.derive_suite(&dir.path().join("out")).expect("the fault-free runs agree");
+    // A recording was made with a relative `--dir`, which the suite has in the path of its samples.
+    let derived = derived.replace(&format!("{}/", dir.path().display()), "");
 
     if std::env::var_os("UPDATE_GOLDEN").is_some() && derived != recorded {
         return replace_suite(definition, dir.path(), &derived);
@@ -56,7 +64,5 @@ fn recorded_traffic_leads_to_the_recorded_scenarios() {
     let mut definitions: Vec<_> = entries.map(|entry| entry.expect("an entry").path()).collect();
     definitions.retain(|path| path.extension().is_some_and(|extension| extension == "txt"));
     assert!(!definitions.is_empty());
-    for definition in definitions {
-        assert_same_suite(&definition);
-    }
+    definitions.par_iter().for_each(|definition| assert_same_suite(definition));
 }

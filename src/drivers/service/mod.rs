@@ -229,6 +229,7 @@ impl ServiceTest {
     /// The suite that follows from the fault-free runs in the output of an earlier run.
     #[cfg(test)]
     pub(crate) fn derive_suite(&self, out: &std::path::Path) -> Option<String> {
+        use crate::checks::state::StateSpec;
         use crate::evidence::History;
         use crate::plan::attempts::family_of;
         let history_of = |unit: &Unit| {
@@ -239,7 +240,10 @@ impl ServiceTest {
         let plan = crate::saved::read_plan(out).ok()?;
         let family = family_of(&plan.units.first()?.id);
         let first_stage = plan.units.iter().take_while(|unit| family_of(&unit.id) == family);
-        let fault_free = first_stage.filter(|unit| unit.is_reference());
+        // Witness runs, and runs without a failed request, are planned after the scenarios.
+        let is_original = |spec: &StateSpec| spec.schedule.is_none() && spec.unsent.is_empty();
+        let fault_free = first_stage
+            .filter(|unit| unit.is_reference() && unit.state_check().is_some_and(is_original));
         let histories: Vec<History> = fault_free.filter_map(history_of).collect();
         let mut exploration = Exploration::new(self.clone(), &self.plan_draft().ok()?.plan);
         exploration.test.service.aim(&histories);
