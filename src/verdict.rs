@@ -40,7 +40,7 @@ mod questions;
 pub(crate) mod races;
 mod receipts;
 pub(crate) mod repeats;
-mod run_report;
+pub(crate) mod run_report;
 pub(crate) mod script;
 mod self_reports;
 pub(crate) mod series;

@@ -5,6 +5,8 @@
 
 pub(crate) mod bisect;
 pub(crate) mod chaos;
+#[cfg(test)]
+mod corpus;
 pub(crate) mod draft;
 pub(crate) mod generated;
 pub(crate) mod messages;

@@ -88,7 +88,7 @@ pub(super) fn parse_record(text: &str, line: usize) -> Result<Record, HistoryErr
 }
 
 impl History {
-    pub(super) fn from_records(records: Vec<Record>) -> Self {
+    pub(crate) fn from_records(records: Vec<Record>) -> Self {
         Self { records: Arc::new(records), ..Self::default() }
     }
 

@@ -137,6 +137,27 @@ pub(crate) fn judge_cell(evidence: RunEvidence<'_>, cell: &Cell) -> super::CellR
     cell_report(cell, &units, evidence.run)
 }
 
+/// Keeps the judged units of a run, so that a test can change one history many times.
+#[cfg(test)]
+pub(crate) struct CellJudge<'a>(JudgedUnits<'a>);
+
+#[cfg(test)]
+impl<'a> CellJudge<'a> {
+    pub(crate) fn new(evidence: RunEvidence<'_>, plan: &'a Plan) -> Self {
+        let judge = |unit: &'a Unit| (unit.id.as_str(), JudgedUnit::new(evidence, unit));
+        Self(plan.units.iter().map(judge).collect())
+    }
+
+    pub(crate) fn judge_again(&mut self, evidence: RunEvidence<'_>, unit_id: &str) {
+        let judged = self.0.get_mut(unit_id).expect("a planned unit");
+        *judged = JudgedUnit::new(evidence, judged.unit);
+    }
+
+    pub(crate) fn report(&self, cell: &Cell, run: &RunRecord) -> CellReport {
+        cell_report(cell, &self.0, run)
+    }
+}
+
 /// The report of each cell, before the trials of a scenario are combined.
 pub(crate) fn judge_trials(evidence: RunEvidence<'_>) -> Vec<CellReport> {
     let RunEvidence { plan, run, .. } = evidence;

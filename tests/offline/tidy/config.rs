@@ -2,6 +2,7 @@
 
 /// Top-level modules, lowest first. A module may depend only on those before it.
 pub const LAYERS: &[&str] = &[
+    "manual",
     "erased",
     "names",
     "wait",
