@@ -50,9 +50,12 @@ pub(super) fn confirm(
 /// The record after which a worker must still have had work. A faulty worker may not wait for the
 /// database to come back, so it only has to have work when the database goes down.
 fn work_required_since(spec: &Restart, outage: &Outage<'_>, stages: &Stages<'_>) -> u64 {
-    // Other nodes take over, so the work can end before this one is back.
+    // Other nodes take over, so the work can end before this one is back. A node that is stopped
+    // hands over first, seconds before it exits. The signal follows its selection at once.
     if outage.after.pulsar_node().is_some() {
-        return outage.down_seq;
+        let selection = stages.iter().rfind(|(seq, _)| *seq < outage.down_seq);
+        let signal = selection.filter(|_| spec.how == Takedown::Stopped);
+        return signal.map_or(outage.down_seq, |(seq, _)| *seq);
     }
     if outage.after.server != ServerKind::Postgres {
         return outage.back_seq;

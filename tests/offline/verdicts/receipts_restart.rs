@@ -173,6 +173,31 @@ fn broker_outage_needs_work_that_had_to_wait_for_it() {
     assert!(redelivery.faults[0].landed, "{}", redelivery.faults[0].receipt);
 }
 
+#[test]
+fn a_stopped_pulsar_node_needs_work_only_while_it_hands_over() {
+    let node = |state| ContainerState { server: ServerKind::Pulsar, node: Some(5), ..state };
+    let read = |action: &str| {
+        let action = action.to_owned();
+        let stage = FaultStage::Administered { action, answer: String::new(), took_effect: true };
+        fault_step("f", stage)
+    };
+    let is_confirmed = |mode, exit_code, selection_and_work: [Event; 2]| {
+        let mut events = vec![started("consumer/9", Role::Consumer), phase_trigger()];
+        events.extend(selection_and_work);
+        let down = FaultStage::ServerDown {
+            before: node(running_broker()),
+            then: node(exited_broker(exit_code)),
+        };
+        events.extend([fault_step("f", down), read("reaction")]);
+        events.extend([server_back(node(restarted_broker()), 50, Err("")), healed("f")]);
+        judge_restart(mode, events).faults[0].landed
+    };
+    let work = || received("consumer/9", 2);
+    assert!(is_confirmed(ShutdownMode::Stopped, 143, [read("selection"), work()]));
+    assert!(!is_confirmed(ShutdownMode::Stopped, 143, [work(), read("selection")]));
+    assert!(!is_confirmed(ShutdownMode::Killed, 137, [read("selection"), work()]));
+}
+
 fn as_database(state: ContainerState) -> ContainerState {
     ContainerState { server: ServerKind::Postgres, ..state }
 }
