@@ -160,7 +160,7 @@ impl<'a> BadMessage<'a> {
     ///
     /// Either it has another result, such as the status `rejected`, or the bad messages have taken
     /// its place: they came first, and have at least as many rows there as good events lack. A
-    /// batch that fails between two tables has neither sign, although the first table has all its ids.
+    /// batch that fails between two tables has neither sign, although the first has all its ids.
     fn is_refused(&self, event: &String, case: &Case<'_>) -> bool {
         let stored = events_in([case.actual()].into_iter());
         let lacking = &events_in([case.expected()].into_iter()) - &stored;

@@ -77,7 +77,7 @@ fn ids_with_value<'a>(
 impl ColumnMask {
     /// Masks the ignored columns and those that differ between the two fault-free runs. Sequences
     /// start at different values in those runs, so that includes generated keys and their uses.
-    pub fn of(first: &Table, second: &Table, ignore: &[String]) -> Self {
+    pub(super) fn of(first: &Table, second: &Table, ignore: &[String]) -> Self {
         let mut mask = BTreeMap::new();
         let kind = first.kind;
         let ids = row_ids([first, second]);
@@ -105,7 +105,7 @@ impl ColumnMask {
         Self { kind, columns: mask }
     }
 
-    pub fn columns(&self) -> impl Iterator<Item = &String> {
+    pub(super) fn columns(&self) -> impl Iterator<Item = &String> {
         self.columns.keys()
     }
 
