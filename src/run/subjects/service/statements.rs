@@ -20,8 +20,9 @@ const MAX_FIELDS: usize = 64;
 const MAX_STATEMENTS: usize = 100;
 /// A quick poll would otherwise fill the footprint.
 const MAX_REPETITIONS: usize = 8;
-/// In PostgreSQL, these frames have the values of the statement that a later one runs.
-const PREPARING_KINDS: [&str; 2] = ["Parse", "Bind"];
+/// In PostgreSQL, these frames have the text and the values of the statement that a later one runs.
+const TEXT_KIND: &str = "Parse";
+const VALUES_KIND: &str = "Bind";
 /// A write with one of these words also reads.
 const READING_WORDS: [&str; 7] = ["select", "call", "merge", "using", "eval", "evalsha", "fcall"];
 
@@ -59,8 +60,10 @@ pub(in crate::run) struct StatementLog(Mutex<Option<Entries>>);
 struct Entries {
     /// The concealed name and the value of each field of the message.
     fields: Vec<(String, String)>,
-    /// The names of the fields that the next statement is known to contain.
+    /// The names of the fields that are parameters of the next statement.
     bound: BTreeSet<String>,
+    /// The names and values of the fields that its text contains.
+    in_text: Vec<(String, String)>,
     /// Each with the time at which it was last sent.
     statements: Vec<(Statement, u64)>,
 }
@@ -77,13 +80,21 @@ impl StatementLog {
     }
 
     pub(super) fn note(&self, frame: &Frame, meaning: &Meaning, now_us: u64) {
-        let Some(Entries { fields, bound, statements }) = &mut *self.0.lock() else { return };
+        let Some(Entries { fields, bound, in_text, statements }) = &mut *self.0.lock() else {
+            return;
+        };
         let statement = describe(meaning);
-        if statement.is_some() || PREPARING_KINDS.contains(&frame.kind.as_str()) {
-            let contained = fields.iter().filter(|(_, value)| contains(&frame.bytes, value));
-            bound.extend(contained.map(|(name, _)| name.clone()));
+        let contained = fields.iter().filter(|(_, value)| contains(&frame.bytes, value)).cloned();
+        if frame.kind == VALUES_KIND {
+            bound.extend(contained.map(|(name, _)| name));
+        } else if statement.is_some() || frame.kind == TEXT_KIND {
+            in_text.extend(contained);
         }
         let Some(mut statement) = statement else { return };
+        // `{"field": "plan"}` is no value of `SELECT plan FROM profiles`. Taken for one, it would
+        // pair all events with that field, instead of those that write the same profile.
+        let literals = in_text.drain(..).filter(|(_, value)| !statement.has_word(value));
+        bound.extend(literals.map(|(name, _)| name));
         statement.fields = std::mem::take(bound);
         let has_room = statements.len() < MAX_STATEMENTS;
         let mut copies = statements.iter_mut().filter(|(earlier, _)| *earlier == statement);
@@ -176,6 +187,32 @@ mod tests {
             stored.contains("WHERE b = ? OR c = $1") && !stored.contains("PRIVATE"),
             "{stored}"
         );
+    }
+
+    #[test]
+    fn a_column_is_no_value_of_the_field_that_has_its_name() {
+        let fields = vec![(String::from("field"), String::from("plan"))];
+        let mut read =
+            Meaning::from_iter([FrameOperation::new(Operation::Read, Side::Request, &[])]);
+        for (sql, parameter, is_value) in [
+            ("SELECT plan FROM profiles WHERE id = $1", "U-1", false),
+            ("SELECT plan FROM profiles WHERE id = $1", "plan", true),
+            ("SELECT id FROM profiles WHERE kind = 'plan'", "", true),
+        ] {
+            let entries = Entries { fields: fields.clone(), ..Entries::default() };
+            let log = StatementLog(Mutex::new(Some(entries)));
+            let frame = |kind: &str, text: &str| Frame {
+                kind: kind.into(),
+                id: None,
+                events: Vec::new(),
+                bytes: text.into(),
+            };
+            read.sql = Some(SqlText::new(sql.as_bytes()));
+            log.note(&frame("Parse", sql), &Meaning::default(), 0);
+            log.note(&frame("Bind", parameter), &Meaning::default(), 0);
+            log.note(&frame("Execute", ""), &read, 0);
+            assert_eq!(!log.finish(0).statements[0].fields.is_empty(), is_value, "{sql}");
+        }
     }
 
     #[test]
