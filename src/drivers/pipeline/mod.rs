@@ -368,13 +368,15 @@ fn describe_user_data(plan: &Plan) {
     if plan.units.iter().all(|unit| unit.programs().next().is_none()) {
         return;
     }
-    DESCRIBED.call_once(|| {
-        stderr::message(
-            "the output directory holds your service's redacted logs, SQL without values, and \
-             rows that differ;\nits other rows, messages, arguments and variables are \
-             stored only as digests or references",
-        );
-    });
+    let text = if crate::env::settings::keeps_rows_readable() {
+        "the output directory holds your service's redacted logs, SQL without values, and all of \
+         its rows and output messages, because ACKPROOF_READABLE_ROWS is set"
+    } else {
+        "the output directory holds your service's redacted logs, SQL without values, and rows \
+         that differ;\nits other rows, messages, arguments and variables are stored only as \
+         digests or references"
+    };
+    DESCRIBED.call_once(|| stderr::message(text));
 }
 
 fn describe_attempt(out: &Path, attempt: &Path) -> String {
