@@ -135,6 +135,25 @@ impl<'a> BadMessage<'a> {
         !events.duplicated.is_empty() || !events.lost.is_disjoint(&self.dropped)
     }
 
+    /// Whether a count or a sum of amounts has grown by more than the bad messages can add, after
+    /// its events were redelivered. Ten events and five bad messages give a count of at most 15.
+    fn is_recounted(&self, change: &RowChange) -> bool {
+        let RowChange::Value { expected, actual, owners, .. } = change else { return false };
+        let (Ok(expected), Ok(actual)) = (expected.parse::<i64>(), actual.parse::<i64>()) else {
+            return false;
+        };
+        let [history, ..] = self.histories;
+        let count = |events: &BTreeSet<String>| events.len() as i64;
+        let sum = |events: &BTreeSet<String>| -> i64 {
+            let planned = history.planned_events().filter(|one| events.contains(&one.event));
+            planned.filter_map(|one| one.amount).sum()
+        };
+        let has_too_many = expected == count(owners) && actual > expected + count(&self.events);
+        let has_too_much = expected == sum(owners) && actual > expected + sum(&self.events);
+        let is_redelivered = owners.iter().any(|event| history.delivery_times(event).len() > 1);
+        is_redelivered && (has_too_many || has_too_much)
+    }
+
     /// Whether a table that good events write names a bad message too. `None` if none names any
     /// event.
     fn is_stored(&self) -> Option<bool> {
@@ -234,7 +253,7 @@ pub(super) fn may_follow_from_acceptance(difference: &Difference, case: &Case<'_
         return may_be_its_row;
     }
     let [history, ..] = bad.histories;
-    if has_amount_of_another(&difference.change, history) {
+    if has_amount_of_another(&difference.change, history) || bad.is_recounted(&difference.change) {
         return false;
     }
     let lacking = &(&events.lost | &events.off_by_amount) - &bad.events;

@@ -115,3 +115,22 @@ fn an_accepted_bad_message_may_take_the_last_item_from_a_good_event() {
         assert_eq!(judge(true, handled, sold), expected, "{handled}; {sold}");
     }
 }
+
+#[test]
+fn an_accepted_bad_message_does_not_explain_that_redelivered_events_are_counted_again() {
+    let mut usual = table("totals", "name=all n=3");
+    usual.rows.as_mut().expect("rows")[0].owners.extend([1, 2, 3].map(event_id));
+    let reference = history(3, &[(90, json!({"table": usual}))]);
+    let spec = StateSpec {
+        bad_message_before: Some(2),
+        may_stop: Some(Risk::BadField),
+        ..StateSpec::default()
+    };
+    let redelivery = (5, json!({"delivered": {"process": process(), "event": "e-0001"}}));
+    for (totals, expected) in [("name=all n=4", Holds), ("name=all n=5", Violated)] {
+        let totals = stored(TableKind::Database, "totals", totals);
+        let run = history(4, &[totals, offset(4), redelivery.clone()]);
+        let finding = spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0.finding;
+        assert_eq!(finding.result, expected, "{finding:?}");
+    }
+}
