@@ -3,14 +3,13 @@
 
 use parking_lot::Mutex;
 
+use super::refused_versions::{FETCH, PRODUCE};
 use crate::completion::limits::REACTION;
 use crate::names::client_setting::ClientSetting;
 use crate::names::{BrokerKind, Cause};
 use crate::run::activity::Stopwatch;
 use crate::run::context::{UnitContext, abort};
 
-const PRODUCE: i16 = 0;
-const FETCH: i16 = 1;
 const SASL_HANDSHAKE: i16 = 17;
 
 #[derive(Debug, Default)]

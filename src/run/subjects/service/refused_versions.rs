@@ -13,8 +13,8 @@ use crate::names::{BrokerKind, Cause};
 use crate::run::activity::Stopwatch;
 use crate::run::context::{UnitContext, abort};
 
-const PRODUCE: i16 = 0;
-const FETCH: i16 = 1;
+pub(super) const PRODUCE: i16 = 0;
+pub(super) const FETCH: i16 = 1;
 const OFFSET_COMMIT: i16 = 8;
 /// The key and name of each needed API, and the API whose use shows that the client got past it.
 const NEEDED: [(i16, &str, i16); 6] = [
