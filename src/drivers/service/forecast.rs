@@ -43,7 +43,8 @@ impl ServiceTest {
         first_stage: &Plan,
         unfinished: &BTreeSet<String>,
     ) -> Option<Vec<Unit>> {
-        let cell = first_stage.cells.first().filter(|_| self.is_predictable())?;
+        let knows_scenarios = self.is_predictable() && self.selection.shard.is_none();
+        let cell = first_stage.cells.first().filter(|_| knows_scenarios)?;
         let [first, second, burst] =
             <[String; 3]>::try_from(Vec::from_iter(cell.baseline_ids())).ok()?;
         if !unfinished.iter().eq([&burst]) {
@@ -51,8 +52,9 @@ impl ServiceTest {
         }
         let out = &self.workspace.options.out;
         let read = |id: &str| History::read(&out.join(find_history(out, id))).ok();
+        let second_history = read(&second)?;
         // The second serial run stands in for the burst.
-        let histories = [read(&first)?, read(&second)?, read(&second)?];
+        let histories = [read(&first)?, second_history.clone(), second_history];
         let mut test = self.clone();
         test.service.aim(&histories);
         let behaviour = Behaviour::of(&test.service, &histories);
