@@ -2,11 +2,8 @@
 
 use std::path::Path;
 
-/// Searches as a shell does. A name with a placeholder passes, because its value is not known yet.
+/// Searches as a shell does.
 pub(crate) fn can_be_found(directory: &Path, program: &str) -> bool {
-    if program.contains('{') {
-        return true;
-    }
     if program.contains('/') {
         return directory.join(program).is_file();
     }

@@ -93,7 +93,8 @@ pub fn check_command_and_schema(
 
 fn check_command_in(directory: &Path, command: &[String]) -> Result<(), ProgramError> {
     match command.first() {
-        Some(program) if !can_be_found(directory, program) => {
+        // The value of a placeholder is not known yet.
+        Some(program) if !program.contains('{') && !can_be_found(directory, program) => {
             if program.contains(['\u{a0}', '\u{202f}']) {
                 return Err(ProgramError::NoBreakSpace(program.clone()));
             }
