@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{LeaseKind, Plan, ServerKey, Unit};
+use super::{Cell, LeaseKind, Plan, ServerKey, Unit};
 use crate::names::BrokerKind;
 use crate::spec::FaultSpec;
 use crate::spec::cut::{NetworkFault, ServerRole};
@@ -96,9 +96,7 @@ pub(crate) fn restrict(
     }
     plan.cells.retain(|cell| cell.broker == broker);
     for cell in &mut plan.cells {
-        let controls = cell.controls.iter().map(|control| &control.unit);
-        let need = cell.subject_ids().chain(controls).find_map(|id| unmet_by_unit.get(id));
-        let Some(need) = need else {
+        let Some(need) = need_of_cell(cell, &unmet_by_unit) else {
             if let Some(factor) = factors_by_unit.get(&cell.subject) {
                 cell.about = format!(
                     "{} Its timers are {factor} times as long on this cluster, because of \
@@ -115,6 +113,12 @@ pub(crate) fn restrict(
         });
     }
     plan.without_unused_units()
+}
+
+/// The first need of the cell's scenario, or else of its controls.
+fn need_of_cell<'a, Need>(cell: &Cell, by_unit: &'a BTreeMap<String, Need>) -> Option<&'a Need> {
+    let controls = cell.controls.iter().map(|control| &control.unit);
+    cell.subject_ids().chain(controls).find_map(|id| by_unit.get(id))
 }
 
 /// The smallest whole factor that makes the unit's session timeouts acceptable, if they are not.

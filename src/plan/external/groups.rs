@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{BROKER_CONTROL, MANUAL, option_values};
+use super::{BROKER_CONTROL, MANUAL, need_of_cell, option_values};
 use crate::plan::server_features::feature_of_group_config;
 use crate::plan::{Plan, Request, Unit};
 use crate::suite::manifest::MissingCapability;
@@ -78,9 +78,7 @@ pub(crate) fn mark_lacks(mut plan: Plan, lacks: &BTreeMap<GroupNeeds, GroupLack>
     let lack_of = |unit: &Unit| Some((unit.id.clone(), lacks.get(&GroupNeeds::of(unit)?)?));
     let lacks_by_unit = BTreeMap::from_iter(plan.units.iter().filter_map(lack_of));
     for cell in &mut plan.cells {
-        let controls = cell.controls.iter().map(|control| &control.unit);
-        let lack = cell.subject_ids().chain(controls).find_map(|id| lacks_by_unit.get(id));
-        if let Some(lack) = lack {
+        if let Some(lack) = need_of_cell(cell, &lacks_by_unit) {
             cell.mark_unsupported(MissingCapability::from(*lack));
         }
     }
