@@ -67,7 +67,7 @@ limits! {
     BEYOND_OVERLOAD: Duration = Duration::from_millis(500);
     /// The delay before a restart grows by this much with each exit.
     RESTART_BACKOFF: Duration = Duration::from_millis(300);
-    /// The events of one step of an upgrade then last about as long as a broker's restart.
+    /// The events of one step of an upgrade then meet a broker's shutdown and its start.
     UPGRADE_EVENT_INTERVAL: Duration = Duration::from_secs(1);
     /// A service that needs longer to receive the events of an upgrade is rolled back without them.
     UPGRADE_CATCH_UP: Duration = Duration::from_secs(30);

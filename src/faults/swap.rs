@@ -1,6 +1,7 @@
 //! The `swap` fault: upgrades or rolls back a server on the same data.
 
 use async_trait::async_trait;
+use tokio::sync::Notify;
 
 use super::Injector;
 use super::downtime::{self, Outage, READY_TIMEOUT, record_version};
@@ -27,13 +28,14 @@ impl Injector for SwapSpec {
         unit.record_sockets(&self.id);
         let servers = self.servers_in_order(unit);
         for (number, server) in (1..).zip(&servers) {
-            let step = SwapStep { fault: &self.id, number, steps: servers.len() };
+            let stopped = &Notify::new();
+            let step = SwapStep { fault: &self.id, number, steps: servers.len(), stopped };
             let traffic = async {
                 unit.publish_during(step).await;
                 std::future::pending().await
             };
             tokio::select! {
-                changed = self.change_version(injection, *server, path) => changed?,
+                changed = self.change_version(injection, *server, path, stopped) => changed?,
                 () = traffic => {}
             }
             unit.end_step(step).await;
@@ -89,6 +91,7 @@ impl SwapSpec {
         injection: Injection<'_>,
         server: &dyn ServerControl,
         path: &ServerUpgradePath,
+        stopped: &Notify,
     ) -> Result<(), EnvError> {
         let downtime = injection.duration(self.down_for)?;
         record_version(injection, server).await?;
@@ -99,6 +102,7 @@ impl SwapSpec {
         }
         let dump = server.write_down().await?;
         let outage = Outage::begin(injection, server, self.how).await?;
+        stopped.notify_one();
         if self.at.is_some() {
             injection.unit.release_frame(&self.id);
         }

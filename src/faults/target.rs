@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use tokio::sync::Notify;
 
 use crate::brokers::{Attestation, Broker, UnitNames};
 use crate::env::{EnvError, LockWait, TrafficCounters};
@@ -194,6 +195,8 @@ pub(crate) struct SwapStep<'a> {
     /// Counts from 1.
     pub number: usize,
     pub steps: usize,
+    /// Notified once the container has stopped.
+    pub stopped: &'a Notify,
 }
 
 /// Controls one server's container, and probes it without going through the proxy.

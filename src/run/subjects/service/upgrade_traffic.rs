@@ -34,10 +34,20 @@ fn last_event_of(context: &UnitContext, step: SwapStep<'_>) -> Option<u32> {
     Some(first + (spread * steps_so_far / (swaps.len() * step.steps)) as u32)
 }
 
+/// Half of a step's events wait until the server has stopped. A Pulsar cluster has about three for
+/// each step, which would otherwise all be handled before a slow shutdown has ended.
 pub(in crate::run) async fn publish_steadily(context: &UnitContext, step: SwapStep<'_>) {
     let Some(last) = last_event_of(context, step) else { return };
-    while release_next(context, last) {
+    let released = context.progress().feed.held_back_after().unwrap_or(last);
+    release_at_intervals(context, released.midpoint(last)).await;
+    step.stopped.notified().await;
+    release_at_intervals(context, last).await;
+}
+
+async fn release_at_intervals(context: &UnitContext, last: u32) {
+    while context.progress().feed.held_back_after().is_some_and(|released| released < last) {
         wait::sleep_until(Instant::now() + UPGRADE_EVENT_INTERVAL).await;
+        release_next(context, last);
     }
 }
 
