@@ -220,7 +220,11 @@ impl ProfileResult {
         // The counts of a file that is compared can be anything.
         let total = [failed, skipped, unsupported].into_iter().fold(passed, usize::saturating_add);
         let cells = format_count(total as u64, "cell");
-        format!("{}, {passed} of {cells} passed", serialized_name(&self.result))
+        let summary = format!("{}, {passed} of {cells} passed", serialized_name(&self.result));
+        match self.missing.len() as u64 {
+            0 => summary,
+            missing => format!("{summary}, {} missing", format_count(missing, "scenario")),
+        }
     }
 
     /// The names and values of the rows that show this result.

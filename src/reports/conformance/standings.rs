@@ -27,7 +27,7 @@ pub(crate) enum Standing {
     Failed,
     /// The implementation lacks what all of its scenarios need.
     Absent,
-    /// ackproof could not run its scenarios, or could not judge one.
+    /// ackproof did not run all of its scenarios, or could not judge one.
     Untested,
 }
 
@@ -73,14 +73,22 @@ impl Assessment {
                 by_clause.entry(clause.clone()).or_default().push(index);
             }
         }
+        let planned = BTreeSet::from_iter(report.cells.iter().map(|cell| scenario_key(cell).name));
+        let not_run = scenarios.into_iter().flatten().filter(|(name, _)| !planned.contains(**name));
+        let incomplete = BTreeSet::from_iter(not_run.flat_map(|(_, features)| features));
         let judge = |(name, cells): (String, Vec<usize>)| {
             let reports = Vec::from_iter(cells.iter().map(|index| &report.cells[*index]));
             (name, Grounds { standing: standing_of(&reports, unofficial), cells })
         };
-        Self {
-            features: by_feature.into_iter().map(judge).collect(),
-            clauses: by_clause.into_iter().map(judge).collect(),
+        let mut features = BTreeMap::from_iter(by_feature.into_iter().map(judge));
+        for feature in incomplete {
+            let untested = Grounds { standing: Standing::Untested, cells: Vec::new() };
+            let grounds = features.entry((*feature).to_owned()).or_insert(untested);
+            if grounds.standing == Standing::Passed {
+                grounds.standing = Standing::Untested;
+            }
         }
+        Self { features, clauses: by_clause.into_iter().map(judge).collect() }
     }
 
     /// What the restarts show about the server's data. `None` for a client.

@@ -23,7 +23,7 @@ use crate::verdict::RunReport;
 pub(crate) const CONFORMANCE_PAGE: &str = "conformance.html";
 const TERMS: &str = "A cell is one scenario with one client and one server. A success has no \
     failed cell, but optional features can be absent. A partial result has a gap, which is named \
-    above. Untested means that ackproof could not run or judge a scenario.";
+    above. Untested means that a scenario did not run, or could not be judged.";
 const CLUSTER_NOTE: &str = "The publisher ran this server, and supplied any commands that restart \
     it. ackproof confirms only that the server stopped responding and came back.";
 
@@ -145,7 +145,7 @@ impl ConformancePage<'_> {
             (table("clauses", "Clauses", &headings, &self.clause_rows(&named)))
             @if !others.is_empty() {
                 details {
-                    summary { "Clauses outside this run, such as advice for applications" }
+                    summary { "Clauses that no scenario of this run tests" }
                     (table("other-clauses", "Other clauses", &headings, &self.clause_rows(&others)))
                 }
             }
