@@ -1,14 +1,16 @@
 //! `ackproof plan`: prints the cells and units of a run as a table or as JSON, and starts nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
 
 use super::{exit, output};
+use crate::checks::format_count;
 use crate::drivers::Error;
 use crate::drivers::planning::selection::Selection;
 use crate::drivers::planning::{load, secrets, worker_dirs};
 use crate::plan::{self, Plan, Request, Unit, UnitKind};
+use crate::reports::text::escape_line;
 use crate::suite::{LoadedFiles, Problem, scenario_id};
 
 pub(super) fn run(selection: &Selection, as_json: bool) -> Result<u8, Error> {
@@ -42,10 +44,21 @@ pub fn json(plan: &Plan) -> serde_json::Result<String> {
 pub fn table(plan: &Plan) -> String {
     let short_hash = plan.suite_hash.get(..12).unwrap_or(&plan.suite_hash);
     let mut text = format!("profile {}, seed {}, suite {short_hash}\n", plan.profile, plan.seed);
+    write_server_configs(plan, &mut text);
     write_cells(plan, &mut text);
     write_units(plan, &mut text);
     write_waits(plan, &mut text);
     text
+}
+
+fn write_server_configs(plan: &Plan, text: &mut String) {
+    let configs = plan.units.iter().flat_map(|unit| unit.server.configs());
+    let counts =
+        BTreeSet::from_iter(configs.map(|(_, config)| (config.file, config.applied.len())));
+    for (file, count) in counts {
+        let settings = format_count(count as u64, "setting");
+        let _ = writeln!(text, "{}: {settings} applied", escape_line(&file));
+    }
 }
 
 /// The table, followed by the default values that each planned scenario uses.

@@ -24,10 +24,9 @@ pub(super) fn lines(notes: &NotesByCell, max_keys: usize) -> Vec<String> {
     let mut lines = Vec::new();
     for (file, uses) in &by_file {
         let config = &uses[0].1.config;
-        lines.push(format!(
-            "{file}: {} applied",
-            format_count(config.applied.len() as u64, "setting")
-        ));
+        let applied = BTreeSet::from_iter(config.applied.keys().cloned());
+        let count = format_count(applied.len() as u64, "setting");
+        lines.push(format!("{file}: {count} applied"));
         let mut lists: Vec<(String, BTreeSet<String>)> = Vec::new();
         let mut add = |label: String, keys: BTreeSet<String>| match lists
             .iter_mut()
@@ -43,6 +42,10 @@ pub(super) fn lines(notes: &NotesByCell, max_keys: usize) -> Vec<String> {
             add(format!("the broker of {server} does not know"), unknown);
             add(format!("{scenario} needs its own value of"), used.overridden.clone());
             add(String::from("lowered to fit the nodes"), used.lowered.clone());
+        }
+        // A terminal has room for too few of them to be of use.
+        if max_keys > BRIEF_KEYS {
+            add(String::from("applied"), applied);
         }
         for (reason, keys) in &config.left_out {
             add(format!("left out, {}", describe(*reason)), keys.clone());
