@@ -76,10 +76,10 @@ const PREFIXES: [(Option<Reason>, &str); 3] = [
 /// The values of Kafka's and Pulsar's enumerations, in lower case.
 const KEYWORDS: &str = "always_compatible always_incompatible backward backward_transitive \
     classic compact consumer consumer_backlog_eviction crc32 crc32c createtime delete \
-    delete_when_no_subscriptions delete_when_subscriptions_caught_up exclusive failover forward \
-    forward_transitive full full_transitive gzip key_shared logappendtime lz4 non-partitioned \
-    none partitioned producer producer_exception producer_request_hold range reconnect share \
-    shared shutdown snappy streams uncompressed undefined uniform zlib zstd";
+    delete_when_no_subscriptions delete_when_subscriptions_caught_up earliest exclusive failover \
+    forward forward_transitive full full_transitive gzip key_shared latest logappendtime lz4 \
+    non-partitioned none partitioned producer producer_exception producer_request_hold range \
+    reconnect share shared shutdown snappy streams uncompressed undefined uniform zlib zstd";
 
 /// The broker whose spelling most keys have.
 pub(super) fn broker_of(entries: &[Entry]) -> Option<BrokerKind> {
