@@ -290,6 +290,11 @@ fn versions(report: &RunReport, diagnostics: &Diagnostics) -> Vec<String> {
             lines.insert(format!("- database: {}", escape(&wording::database_version(cell))));
         }
     }
+    let steps = diagnostics.notes.values().flat_map(|cell| &cell.upgrade_steps);
+    for step in steps.filter(|step| step.before != step.after) {
+        let change = format!("{}: from {} to {}", step.fault, step.before, step.after);
+        lines.insert(format!("- {}", escape(&change)));
+    }
     for server in &report.run.servers {
         let image = code_span(&server.image);
         let digest = code_span(&server.digest);
