@@ -168,14 +168,20 @@ pub(super) fn note_started(context: &UnitContext, process: &Process) {
     }
 }
 
-/// Takes the class lists of a unit whose processes have ended.
-pub(super) fn learn(context: &UnitContext) {
+/// Takes the class lists of a unit whose processes have ended. It writes the archives at once,
+/// because the burst's wait for a timer leaves the CPU idle.
+pub(super) async fn learn(context: &UnitContext) {
+    let mut has_list = false;
     for worker in context.started_processes() {
         let tag = format!("{}/{}", context.mark, worker.process);
         let listing = STATE.lock().listing.extract_if(.., |(known, _)| *known == tag).next();
         if let Some((_, jar)) = listing {
             jar.finish_class_list(&tag, context.progress().is_ready(&worker.process));
+            has_list = true;
         }
+    }
+    if has_list && context.progress().halt_reason().is_none() {
+        prepare(context).await;
     }
 }
 

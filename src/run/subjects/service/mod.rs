@@ -160,7 +160,7 @@ impl Subject for Service<'_> {
     async fn release(&self) {
         let context = self.context;
         jvm_options::note_once(context);
-        fast_start::learn(context);
+        fast_start::learn(context).await;
         stored_offsets::record(context);
         rejection::conclude(context).await;
         if context.unit.has_fixed_names() || topics::is_discovery(context) {
