@@ -305,6 +305,11 @@ impl<'a> UnitId<'a> {
         self.family.starts_with(family)
     }
 
+    /// The name of its scenario, if that is one of this property.
+    pub(crate) fn scenario_in(&self, property: &str) -> Option<&'a str> {
+        self.family.strip_prefix(property)?.strip_prefix('.')
+    }
+
     /// Removes the round of discovery from the id. 0 if it has none.
     pub(crate) fn take_discovery_round(&mut self) -> u32 {
         let Some(&Suffix::DiscoveryRound(round)) = self.suffixes.last() else { return 0 };

@@ -147,7 +147,7 @@ impl SharedState {
         Ok(Self {
             servers,
             admission: Admission::default(),
-            references: References::default(),
+            references: References::new(progress.clone()),
             head_starts: HeadStarts::default(),
             spent_databases: Mutex::default(),
             cohorts: Cohorts::default(),

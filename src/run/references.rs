@@ -4,15 +4,18 @@
 //! would have needed at its start. It finishes only once they have ended, and have confirmed that.
 
 use std::collections::BTreeMap;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use super::ProgressSender;
 use super::context::UnitContext;
 use crate::checks::state::StateSpec;
 use crate::plan::Unit;
+use crate::reports::progress::ProgressEvent;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Status {
@@ -21,14 +24,21 @@ pub(super) enum Status {
     Ahead,
     /// Its events are acknowledged, the service is plain so far, and only the settle time remains.
     Settling,
+    /// The same, but it reads an undeclared topic, whose discovery would change every scenario.
+    Discovering,
     Ended {
         is_plain: bool,
     },
 }
 
-/// The status of each planned fault-free unit, by id. Clones share it.
-#[derive(Debug, Clone, Default)]
-pub(super) struct References(watch::Sender<BTreeMap<String, Status>>);
+/// Clones share their state.
+#[derive(Debug, Clone)]
+pub(super) struct References {
+    /// Of each planned fault-free unit, by id.
+    statuses: watch::Sender<BTreeMap<String, Status>>,
+    /// The run's display, until it has shown an early finding. A head start's own is held back.
+    early_display: Arc<Mutex<Option<ProgressSender>>>,
+}
 
 /// A running unit's part in this.
 #[derive(Debug, Default)]
@@ -43,10 +53,22 @@ pub(super) fn ids_of(unit: &Unit) -> &[String] {
 }
 
 impl References {
+    pub(super) fn new(display: ProgressSender) -> Self {
+        let early_display = Arc::new(Mutex::new(Some(display)));
+        Self { statuses: watch::Sender::default(), early_display }
+    }
+
+    /// Shows only the first finding of a run, because the verdicts soon list them all.
+    pub(super) fn show_early_finding(&self, text: String) {
+        if let Some(display) = self.early_display.lock().take() {
+            let _ = display.send(ProgressEvent::Note { text });
+        }
+    }
+
     /// Ignores a unit that is not a fault-free run.
     pub(super) fn set(&self, unit: &Unit, status: Status) {
         if unit.is_reference() {
-            self.0.send_modify(|statuses| {
+            self.statuses.send_modify(|statuses| {
                 statuses.insert(unit.id.clone(), status);
             });
         }
@@ -54,22 +76,28 @@ impl References {
 
     /// Waits until the unit may have a head start. Returns false if that time will not come.
     pub(super) async fn wait_for_head_start(&self, unit: &Unit) -> bool {
-        self.wait_for(unit, allows_head_start).await
+        let decide = if unit.is_reference() { allows_head_start } else { allows_prediction };
+        self.wait_for(&fault_free_ids(unit), decide).await
     }
 
     /// Waits until the unit's fault-free runs have shown whether the service is plain.
     pub(super) async fn wait_for_confirmation(&self, unit: &Unit) -> bool {
-        self.wait_for(unit, confirmation).await
+        self.wait_for(&fault_free_ids(unit), confirmation).await
+    }
+
+    /// Like [`Self::wait_for_confirmation`], without the burst and its wait for a timer.
+    pub(super) async fn wait_for_serial_runs(&self, unit: &Unit) -> bool {
+        self.wait_for(&Vec::from_iter(ids_of(unit)), confirmation).await
     }
 
     pub(super) fn are_undecided(&self, unit: &Unit) -> bool {
-        confirmation(&self.statuses_for(unit)).is_none()
+        confirmation(&self.statuses_of(&fault_free_ids(unit))).is_none()
     }
 
-    async fn wait_for(&self, unit: &Unit, decide: fn(&[Status]) -> Option<bool>) -> bool {
-        let mut changes = self.0.subscribe();
+    async fn wait_for(&self, ids: &[&String], decide: fn(&[Status]) -> Option<bool>) -> bool {
+        let mut changes = self.statuses.subscribe();
         loop {
-            if let Some(decision) = decide(&self.statuses_for(unit)) {
+            if let Some(decision) = decide(&self.statuses_of(ids)) {
                 return decision;
             }
             // This cannot fail, because the sender lives as long as `self`.
@@ -77,12 +105,15 @@ impl References {
         }
     }
 
-    fn statuses_for(&self, unit: &Unit) -> Vec<Status> {
-        let statuses = self.0.borrow();
+    fn statuses_of(&self, ids: &[&String]) -> Vec<Status> {
+        let statuses = self.statuses.borrow();
         let unplanned = Status::Ended { is_plain: false };
-        let ids = unit.state_check().into_iter().flat_map(StateSpec::fault_free_ids);
-        ids.map(|id| statuses.get(id).copied().unwrap_or(unplanned)).collect()
+        ids.iter().map(|id| statuses.get(*id).copied().unwrap_or(unplanned)).collect()
     }
+}
+
+fn fault_free_ids(unit: &Unit) -> Vec<&String> {
+    unit.state_check().into_iter().flat_map(StateSpec::fault_free_ids).collect()
 }
 
 /// `None` while it is undecided.
@@ -101,6 +132,14 @@ fn allows_head_start(statuses: &[Status]) -> Option<bool> {
     (!statuses.contains(&Status::Pending)).then_some(true)
 }
 
+/// A scenario that will not count would only take CPU time from the fault-free runs.
+fn allows_prediction(statuses: &[Status]) -> Option<bool> {
+    if statuses.contains(&Status::Discovering) {
+        return Some(false);
+    }
+    allows_head_start(statuses)
+}
+
 /// Returns at once, unless the unit has a head start.
 pub(super) async fn wait_for_end(context: &UnitContext) {
     if let Some(references) = context.progress().reference_link.references.get() {
@@ -113,9 +152,9 @@ pub(super) async fn wait_for_end(context: &UnitContext) {
     }
 }
 
-pub(super) fn note_settling_plainly(context: &UnitContext) {
+pub(super) fn set_status(context: &UnitContext, status: Status) {
     if let Some(references) = context.progress().reference_link.references.get() {
-        references.set(&context.unit, Status::Settling);
+        references.set(&context.unit, status);
     }
 }
 
@@ -132,7 +171,7 @@ pub(super) fn has_ended_plainly(context: &UnitContext) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::Status::{Ahead, Pending, Settling};
+    use super::Status::{Ahead, Discovering, Pending, Settling};
     use super::*;
 
     const PLAIN: Status = Status::Ended { is_plain: true };
@@ -147,6 +186,13 @@ mod tests {
         for too_late in [&[][..], &[PLAIN, PLAIN], &[UNUSUAL, Ahead]] {
             assert_eq!(allows_head_start(too_late), Some(false));
         }
+    }
+
+    #[test]
+    fn only_fault_free_runs_start_early_before_a_discovery() {
+        assert_eq!(allows_head_start(&[Discovering]), Some(true));
+        assert_eq!(allows_prediction(&[Discovering, Ahead]), Some(false));
+        assert_eq!(allows_prediction(&[Settling, Ahead]), Some(true));
     }
 
     #[test]

@@ -46,7 +46,7 @@ struct Survey<'a> {
     /// These three are about the judged tables.
     differs: bool,
     may_differ: bool,
-    has_duplicate: bool,
+    duplicated_events: BTreeSet<String>,
     has_unfinished_row: bool,
     work: MissingWork,
 }
@@ -71,7 +71,10 @@ impl Survey<'_> {
             }
             Ok(differences) => {
                 self.differs = true;
-                self.has_duplicate |= !may_hold_jobs && differences.iter().any(is_duplicate);
+                if !may_hold_jobs {
+                    let events = differences.into_iter().flat_map(|one| one.events.duplicated);
+                    self.duplicated_events.extend(events);
+                }
             }
         }
         if may_hold_jobs {
@@ -191,9 +194,11 @@ impl Survey<'_> {
         if !self.differs {
             return if self.may_differ { Review::Different } else { Review::Expected };
         }
-        let has_failed = self.has_footprints && self.has_duplicate;
+        if self.has_footprints && !self.duplicated_events.is_empty() {
+            return Review::Duplicated(self.duplicated_events);
+        }
         let may_lack_work = self.lacks_writes || self.has_unfinished_row;
-        if has_failed || !may_lack_work {
+        if !may_lack_work {
             return Review::Different;
         }
         let stored = events_in(self.snapshot.tables.iter());
@@ -292,7 +297,7 @@ impl StateSpec {
             lacks_writes: self.lacks_writes(snapshot.tables, &references),
             differs: lacks_table && has_footprints,
             may_differ: lacks_table,
-            has_duplicate: false,
+            duplicated_events: BTreeSet::new(),
             has_unfinished_row: false,
             work: MissingWork { is_database_final: sees_every_row, ..Default::default() },
         };
@@ -370,7 +375,8 @@ mod tests {
         ] {
             for writes in [1, 2] {
                 let found = review(jobs(&rows, 3), &reference(writes));
-                assert!(matches!(found, Review::Different), "{rows}: {found:?}");
+                let is_final = matches!(found, Review::Different | Review::Duplicated(_));
+                assert!(is_final, "{rows}: {found:?}");
             }
         }
     }

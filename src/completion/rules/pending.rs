@@ -1,6 +1,7 @@
 //! Decides how long to wait for work that is missing from the state of a service at rest. A job
 //! that a killed process had leased is not lost until the lease has expired.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::completion::clock::Span;
@@ -15,6 +16,8 @@ pub(crate) enum Review {
     Expected,
     /// Nothing suggests that more work would remove the difference.
     Different,
+    /// These events have surplus rows in a table that holds no jobs, whatever else is missing.
+    Duplicated(BTreeSet<String>),
     Unfinished(MissingWork),
 }
 

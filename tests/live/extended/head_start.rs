@@ -1,25 +1,42 @@
 //! Units that start beside the first fault-free run count only if that run confirms them.
 
 use std::fs;
+use std::process::Output;
 
 use serde_json::Value;
+use tempfile::TempDir;
 
 use crate::binary::{ackproof_command, run};
 use crate::consumers::path_with_python;
 
 const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/services/python");
 
-#[test]
-#[ignore = "needs a container engine"]
-fn a_scenario_that_names_a_table_starts_during_the_wait_for_a_timer() {
+fn try_consumer(mode: &str, scenarios: &str) -> (Output, TempDir) {
     let (mut command, project) =
-        ackproof_command(&["try", "--broker", "kafka", "--only", "error-write-inbox-insert"]);
+        ackproof_command(&["try", "--broker", "kafka", "--only", scenarios]);
     command.current_dir(project.path()).env("PATH", path_with_python());
     command.args(["--schema", &format!("{FIXTURE}/schema.sql")]);
     command.args(["--message", r#"{"id":"{event}","customer":"{key}","cents":{amount}}"#]);
-    command.args(["--", "python3", &format!("{FIXTURE}/consumer.py"), "inbox"]);
-    let output = command.output().expect("ackproof runs");
+    command.args(["--", "python3", &format!("{FIXTURE}/consumer.py"), mode]);
+    (command.output().expect("ackproof runs"), project)
+}
+
+#[test]
+#[ignore = "needs a container engine"]
+fn a_duplicate_is_shown_during_the_wait_for_a_timer() {
+    let (output, _project) = try_consumer("no-dedup", "published-twice");
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    let progress = String::from_utf8_lossy(&output.stderr);
+    let (before_plan, _) = progress.split_once("plan: ").expect("a plan");
+    assert!(before_plan.contains("e-0007 processed twice in published-twice"), "{progress}");
+}
+
+#[test]
+#[ignore = "needs a container engine"]
+fn a_scenario_that_names_a_table_starts_during_the_wait_for_a_timer() {
+    let (output, project) = try_consumer("inbox", "error-write-inbox-insert,published-twice");
     assert!(output.status.success(), "{output:?}");
+    assert!(!String::from_utf8_lossy(&output.stderr).contains("processed twice"), "{output:?}");
 
     let record = fs::read(project.path().join("ackproof-try/out/run.json")).expect("a run record");
     let record: Value = serde_json::from_slice(&record).expect("JSON");

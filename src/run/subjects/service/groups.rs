@@ -9,7 +9,7 @@ use crate::completion::rules::serial::is_group_done;
 use crate::env::EnvError;
 use crate::names::event_id::event_id;
 use crate::run::context::UnitContext;
-use crate::run::{references, workload};
+use crate::run::workload;
 use crate::wait::{self, PollOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
@@ -37,7 +37,7 @@ pub(super) async fn publish(context: &UnitContext) -> Result<(), EnvError> {
         context.deadline.note_milestone();
         // The other runs of the volume may start now.
         if end == GROUP_EVENTS && plain::is_plain(context) {
-            references::note_settling_plainly(context);
+            plain::note_settling(context);
         }
     }
     Ok(())

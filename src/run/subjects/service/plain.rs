@@ -4,6 +4,7 @@
 use super::topics;
 use crate::process::sockets;
 use crate::run::context::UnitContext;
+use crate::run::references::{self, Status};
 use crate::run::workload;
 
 pub(super) fn is_plain(context: &UnitContext) -> bool {
@@ -17,6 +18,15 @@ pub(super) fn is_plain(context: &UnitContext) -> bool {
         && topics::error_paths::uses_only_own_names(context)
         // Only two runs, one after the other, show whether a port is fixed.
         && listening_ports(context).is_empty()
+}
+
+/// Lets other units start early. Call it only if the service is plain so far.
+pub(super) fn note_settling(context: &UnitContext) {
+    let is_declared = topics::error_paths::reads_only_covered_topics(context);
+    references::set_status(
+        context,
+        if is_declared { Status::Settling } else { Status::Discovering },
+    );
 }
 
 pub(super) fn listening_ports(context: &UnitContext) -> Vec<u16> {

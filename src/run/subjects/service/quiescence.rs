@@ -1,10 +1,13 @@
 //! Waits until a service has finished its background work.
 
+mod early_finding;
 mod finishing;
 mod state;
 mod timers;
 
 use std::time::Duration;
+
+use futures_util::future::join;
 
 use self::finishing::{Finishing, QuietPeriod};
 use self::state::Writes;
@@ -56,13 +59,13 @@ fn is_plain(context: &UnitContext, spec: &StateSpec) -> bool {
 pub(in crate::run) async fn wait_until_finished(context: &UnitContext) -> Result<(), EnvError> {
     let Some(spec) = context.unit.state_check() else { return Ok(()) };
     if is_plain(context, spec) {
-        references::note_settling_plainly(context);
+        plain::note_settling(context);
     }
     let mut quiet = QuietPeriod::from_now(context, Writes::new());
     tokio::select! {
         biased;
         () = references::wait_for_end(context) => {}
-        () = quiet.follow(context, spec) => {}
+        _ = join(quiet.follow(context, spec), early_finding::show(context, spec)) => {}
     }
     let fault_free_runs = context.fault_free_runs();
     inherit_pauses(context, &fault_free_runs);

@@ -25,7 +25,7 @@ use crate::names::Role;
 use crate::names::event_id::event_id;
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;
-use crate::run::{feed, references, workload};
+use crate::run::{feed, workload};
 use crate::wait::{self, PollOutcome};
 
 /// The rows of a serial run after its latest event, with their owners.
@@ -315,7 +315,7 @@ impl<'a> SerialRun<'a> {
     fn note_write(&mut self) {
         let is_first = !std::mem::replace(&mut self.has_written, true);
         if is_first && plain::is_plain(self.context) {
-            references::note_settling_plainly(self.context);
+            plain::note_settling(self.context);
         }
     }
 

@@ -388,7 +388,7 @@ impl<'a> Finishing<'a> {
                 None
             }
             Review::Unfinished(work) => Pause::for_work(&work, self.circumstances()),
-            Review::Expected | Review::Different => None,
+            Review::Expected | Review::Different | Review::Duplicated(_) => None,
         })
     }
 

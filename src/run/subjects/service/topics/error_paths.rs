@@ -22,12 +22,17 @@ pub(super) fn is_covered(context: &UnitContext, topic: &str) -> bool {
         || find_setting(context, topic, |program| &program.outputs).is_some()
 }
 
-/// Whether the scenario covers each topic of the service, and no other unit would share a group.
+/// Whether the scenario covers each topic that the service writes, and no other unit would share a
+/// topic or group that it reads. Spring's idle `{topic}-retry`, for example, is the unit's own.
 pub(in crate::run) fn uses_only_own_names(context: &UnitContext) -> bool {
-    let is_own_group =
-        |group: &String| context.names.destinations.values().any(|name| name == group);
+    let unique_names = context.unique_names();
+    let is_derived = |name: &str| unique_names.normalize(name) != name;
+    let is_own_group = |group: &String| {
+        is_derived(group) || context.names.destinations.values().any(|name| name == group)
+    };
     let reads_own = reads(context).iter().all(|read| {
-        is_covered(context, &read.topic) && read.group.as_ref().is_none_or(is_own_group)
+        let is_own_topic = is_derived(&read.topic) || is_covered(context, &read.topic);
+        is_own_topic && read.group.as_ref().is_none_or(is_own_group)
     });
     // These get initial offsets, for the groups that the fault-free runs show.
     let mut further_topics =
@@ -35,6 +40,10 @@ pub(in crate::run) fn uses_only_own_names(context: &UnitContext) -> bool {
     reads_own
         && writes(context).iter().all(|write| is_covered(context, &write.topic))
         && !further_topics.any(|topic| purpose_of(topic) == Some(Purpose::Retries))
+}
+
+pub(in crate::run) fn reads_only_covered_topics(context: &UnitContext) -> bool {
+    reads(context).iter().all(|read| is_covered(context, &read.topic))
 }
 
 fn is_written_only_after_errors(context: &UnitContext, topic: &str) -> bool {
