@@ -406,13 +406,15 @@ fn a_run_without_a_result_keeps_the_previous_one() {
 }
 
 #[test]
-fn the_summary_lists_every_setting_that_was_left_out() {
+fn the_summary_lists_every_setting_that_was_applied_or_left_out() {
     let inputs = tempfile::tempdir().unwrap();
     let file = inputs.path().join("server.properties");
-    fs::write(&file, String::from_iter((100..400).map(|n| format!("ssl.key{n}=1\n")))).unwrap();
+    let left_out = String::from_iter((100..400).map(|n| format!("ssl.key{n}=1\n")));
+    fs::write(&file, format!("{left_out}log.retention.hours=24\n")).unwrap();
     let run = without_engine(&["run", "suites", "--server-config", arg(&file)]);
     let summary = fs::read_to_string(run.out_dir.path().join("summary.md")).unwrap();
     assert!(summary.contains("ssl.key398, ssl.key399"), "{summary}");
+    assert!(summary.contains("- applied: log.retention.hours\n"), "{summary}");
 }
 
 #[test]

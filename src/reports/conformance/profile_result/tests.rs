@@ -216,6 +216,19 @@ fn a_feature_and_a_clause_are_only_as_good_as_their_worst_cell() {
 }
 
 #[test]
+fn a_filtered_run_names_what_it_has_left_out() {
+    let plan = plan(&request("kafka.broker", &["java", "rust"]));
+    let without_one =
+        |report: &mut RunReport| report.cells.retain(|cell| cell.scenario != OPTIONAL);
+    assert!(result_after(&plan, without_one).summary().ends_with(" passed, 1 scenario missing"));
+    let standings = standings_after(&plan, without_one);
+    assert_eq!(standings.features["share_groups"], Standing::Untested);
+    assert_eq!(standings.features["transactions"], Standing::Passed);
+    let only_one = |report: &mut RunReport| report.cells.retain(|cell| cell.scenario == MANDATORY);
+    assert_eq!(standings_after(&plan, only_one).features["transactions"], Standing::Untested);
+}
+
+#[test]
 fn the_durability_of_a_cluster_is_tested_only_with_its_commands() {
     for (can_restart, expected) in [(false, Standing::Untested), (true, Standing::Passed)] {
         let mut settings = BrokerSettings::default();
