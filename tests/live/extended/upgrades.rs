@@ -1,15 +1,20 @@
-//! Checks that upgrade scenarios can fail or be interrupted, and that known bugs of old clients are
-//! found.
+//! Checks that upgrade scenarios meet traffic, and can fail or be interrupted, and that known bugs
+//! of old clients are found.
 
 use std::io::BufReader;
 use std::process::{Command, Stdio};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use ackproof::evidence::History;
+use ackproof::evidence::event::{Event, FaultStage};
 use nix::sys::signal::Signal;
 
 use crate::binary::{run, spawn_ackproof};
+use crate::consumers::path_with_python;
 use crate::engine::expect_cleaned_up;
 use crate::signals::{send_signal, take_stderr, wait_for_exit, wait_for_line};
+
+const PYTHON_FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/services/python");
 
 #[test]
 #[ignore = "needs a container engine"]
@@ -97,4 +102,32 @@ fn a_client_that_hangs_fails() {
 #[ignore = "needs a container engine"]
 fn b14_fails_with_the_buggy_client_and_passes_with_the_fixed_one() {
     expect_bug_then_fix("b14-acked-is-not-dead", "4.2.3", "4.2.4", "e-0008: 1 dead letter");
+}
+
+#[test]
+#[ignore = "needs a container engine"]
+fn a_service_gets_events_while_each_node_of_its_upgrade_is_down() {
+    let project = tempfile::tempdir().expect("a folder");
+    let mut command = Command::new(format!("{PYTHON_FIXTURE}/try"));
+    command.current_dir(project.path()).env("PATH", path_with_python());
+    command.env("ACKPROOF", env!("CARGO_BIN_EXE_ackproof"));
+    command.args(["pulsar", "inbox", "--pin", "pulsar=5.0.2", "--upgrade", "pulsar=4.2.4"]);
+    command.args(["--nodes", "2", "--only", "upgrade-server-rollback", "--dir", "try"]);
+    let output = command.output().expect("ackproof runs");
+    assert!(output.status.success(), "{output:?}");
+
+    let name = "try.upgrade-server-rollback@pulsar-4.2.4-to-5.0.2+pulsar.ndjson";
+    let history = History::read(&project.path().join("try/out/histories").join(name));
+    let mut events_by_outage = Vec::new();
+    let mut events_so_far = 0;
+    for event in history.expect("a history").events() {
+        events_so_far += u32::from(matches!(event, Event::Released { .. }));
+        let Event::Fault(fault) = event else { continue };
+        match fault.stage {
+            FaultStage::ServerDown { .. } => events_so_far = 0,
+            FaultStage::Healed { .. } => events_by_outage.push(events_so_far),
+            _ => {}
+        }
+    }
+    assert!(events_by_outage.len() >= 8 && !events_by_outage.contains(&0), "{events_by_outage:?}");
 }
