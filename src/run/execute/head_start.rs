@@ -96,6 +96,18 @@ pub(super) fn offer(shared: &Arc<SharedState>, units: &[Unit]) {
     }
 }
 
+/// Like [`offer`], for the units of a later stage. A wrong prediction of one must not take the
+/// place of its real head start, as that of a large volume would.
+pub(super) async fn offer_again(shared: &Arc<SharedState>, units: &[Unit]) {
+    for unit in units.iter().filter(|unit| shared.references.are_undecided(unit)) {
+        let predicted = shared.head_starts.unclaimed.lock().remove(&unit.id);
+        if let Some(attempt) = predicted {
+            attempt.discard(shared).await;
+        }
+    }
+    offer(shared, units);
+}
+
 pub(super) async fn discard_unclaimed(shared: &SharedState) {
     let attempts = std::mem::take(&mut *shared.head_starts.unclaimed.lock());
     join_all(attempts.into_values().map(|attempt| attempt.discard(shared))).await;

@@ -62,7 +62,7 @@ pub(super) async fn run(
         shared.start_no_more.send_replace(false);
         shared.admission.learn_ports(units, &shared.setup.out);
         let first = append(shared, units, added);
-        head_start::offer(shared, &units[first..]);
+        head_start::offer_again(shared, &units[first..]).await;
         spawn(shared, units, first, &mut tasks).await;
         let grown = grow(shared, units, first, &mut tasks, &mut planner, save).await;
         // After an error too, because the units must seal their histories and clean up.

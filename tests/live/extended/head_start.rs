@@ -38,6 +38,19 @@ fn a_scenario_that_names_a_table_starts_during_the_wait_for_a_timer() {
     assert!(output.status.success(), "{output:?}");
     assert!(!String::from_utf8_lossy(&output.stderr).contains("processed twice"), "{output:?}");
 
+    expect_overlap(&project, "error-write-inbox-insert", "+burst");
+}
+
+#[test]
+#[ignore = "needs a container engine"]
+fn a_volume_starts_early_although_it_was_predicted_during_the_wait_for_a_timer() {
+    let (output, project) = try_consumer("inbox", "traffic-load");
+    assert!(output.status.success(), "{output:?}");
+    expect_overlap(&project, "traffic-load@", "fault-free-");
+}
+
+/// Checks that one unit started before another had ended. Each is given by a part of its id.
+fn expect_overlap(project: &TempDir, later: &str, earlier: &str) {
     let record = fs::read(project.path().join("ackproof-try/out/run.json")).expect("a run record");
     let record: Value = serde_json::from_slice(&record).expect("JSON");
     let units = record["units"].as_object().expect("units");
@@ -45,8 +58,8 @@ fn a_scenario_that_names_a_table_starts_during_the_wait_for_a_timer() {
         let (_, unit) = units.iter().find(|(id, _)| id.contains(part_of_id)).expect("a unit");
         unit[field].as_u64().expect("a number")
     };
-    let burst_end_ms = milliseconds("+burst", "started_ms") + milliseconds("+burst", "duration_ms");
-    assert!(milliseconds("error-write-inbox-insert", "started_ms") < burst_end_ms, "{units:?}");
+    let end_ms = milliseconds(earlier, "started_ms") + milliseconds(earlier, "duration_ms");
+    assert!(milliseconds(later, "started_ms") < end_ms, "{units:?}");
 }
 
 #[test]
