@@ -47,16 +47,12 @@ pub(super) fn judge(
     unofficial: &BTreeSet<String>,
     revision: u32,
 ) -> ProfileResults {
-    let Some(profile) = ConformanceProfile::named(&report.run.profile) else {
-        return ProfileResults::new();
-    };
-    let official = OfficialSet::for_run(&report.run.suite_hash, revision);
-    let Some(scenarios) = official.profile_scenarios(profile) else {
+    let Some(run) = ProfileRun::of(report, unofficial, revision) else {
         return ProfileResults::new();
     };
     let mut cells_by_subject: BTreeMap<String, Vec<&CellReport>> = BTreeMap::new();
     for cell in &report.cells {
-        let subject = match profile.kind {
+        let subject = match run.profile.kind {
             ImplementationKind::Client => {
                 format!("{} {}", cell.client.library, cell.client.version)
             }
@@ -64,25 +60,46 @@ pub(super) fn judge(
         };
         cells_by_subject.entry(subject).or_default().push(cell);
     }
-    let run = ProfileRun { report, profile, scenarios, unofficial, revision };
     cells_by_subject.into_iter().map(|(subject, cells)| (subject, run.judge(&cells))).collect()
 }
 
-struct ProfileRun<'a> {
+pub(super) struct ProfileRun<'a> {
     report: &'a RunReport,
     profile: ConformanceProfile,
-    scenarios: &'a ProfileScenarios,
+    scenarios: ProfileScenarios,
     unofficial: &'a BTreeSet<String>,
     revision: u32,
 }
 
-impl ProfileRun<'_> {
-    fn judge(&self, cells: &[&CellReport]) -> ProfileResult {
-        let mut missing: BTreeSet<String> =
-            self.scenarios.keys().map(|name| (*name).to_owned()).collect();
+impl<'a> ProfileRun<'a> {
+    /// `None` unless the run used a conformance profile.
+    pub(super) fn of(
+        report: &'a RunReport,
+        unofficial: &'a BTreeSet<String>,
+        revision: u32,
+    ) -> Option<Self> {
+        let profile = ConformanceProfile::named(&report.run.profile)?;
+        let official = OfficialSet::for_run(&report.run.suite_hash, revision);
+        let scenarios = official.profile_scenarios(profile)?.clone();
+        Some(Self { report, profile, scenarios, unofficial, revision })
+    }
+
+    /// The official scenarios that none of these cells ran unchanged.
+    pub(super) fn missing_scenarios(&self, cells: &[&CellReport]) -> BTreeSet<String> {
+        let mut missing = BTreeSet::from_iter(self.scenarios.keys().map(|name| (*name).to_owned()));
         for cell in cells.iter().filter(|cell| self.official_features(cell).is_some()) {
             missing.remove(&scenario_key(cell).name);
         }
+        missing
+    }
+
+    /// The optional features that a scenario of the profile needs.
+    pub(super) fn features_of(&self, scenario: &str) -> BTreeSet<&'static str> {
+        self.scenarios.get(scenario).cloned().unwrap_or_default()
+    }
+
+    fn judge(&self, cells: &[&CellReport]) -> ProfileResult {
+        let missing = self.missing_scenarios(cells);
         let unsupported_features = self.unsupported_features(cells);
         let mut supported_features = self.proven_features(cells, &missing);
         supported_features.retain(|feature| !unsupported_features.contains_key(feature));
@@ -165,11 +182,7 @@ impl ProfileRun<'_> {
                 Outcome::Fail | Outcome::Inconclusive | Outcome::Known => unproven.extend(features),
             }
         }
-        for (name, features) in self.scenarios {
-            if missing.contains(*name) {
-                unproven.extend(features.iter().copied());
-            }
-        }
+        unproven.extend(missing.iter().flat_map(|scenario| self.features_of(scenario)));
         passed.difference(&unproven).map(|feature| (*feature).to_owned()).collect()
     }
 

@@ -5,12 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::profile_result::scenario_key;
+use super::profile_result::{ProfileRun, scenario_key};
 use crate::checks::format_count;
 use crate::names::Outcome;
 use crate::plan::conformance::ConformanceProfile;
 use crate::plan::external::BROKER_CONTROL;
-use crate::plan::official::OfficialSet;
 use crate::verdict::{CellReport, RunReport};
 
 /// The feature of the scenarios that restart the broker. No other scenario can tell a durable
@@ -53,17 +52,17 @@ pub(crate) struct Assessment {
 impl Assessment {
     /// `unofficial` has the ids of the cells whose pass does not count.
     pub(crate) fn of(report: &RunReport, unofficial: &BTreeSet<String>, revision: u32) -> Self {
-        let official = OfficialSet::for_run(&report.run.suite_hash, revision);
         let profile = ConformanceProfile::named(&report.run.profile);
-        let scenarios = profile.and_then(|profile| official.profile_scenarios(profile));
+        let run = ProfileRun::of(report, unofficial, revision);
+        let features_of =
+            |scenario: &str| run.as_ref().map(|run| run.features_of(scenario)).unwrap_or_default();
         let mut by_feature: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         let mut by_clause: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         if profile.is_none_or(ConformanceProfile::tests_broker) {
             by_feature.insert(DURABILITY.to_owned(), Vec::new());
         }
         for (index, cell) in report.cells.iter().enumerate() {
-            let needed = scenarios.and_then(|all| all.get(scenario_key(cell).name.as_str()));
-            let mut features = needed.cloned().unwrap_or_default();
+            let mut features: BTreeSet<&str> = features_of(&scenario_key(cell).name);
             features.extend(missing_feature(cell));
             features.extend(restarts_broker(cell).then_some(DURABILITY));
             for feature in features {
@@ -73,17 +72,16 @@ impl Assessment {
                 by_clause.entry(clause.clone()).or_default().push(index);
             }
         }
-        let planned = BTreeSet::from_iter(report.cells.iter().map(|cell| scenario_key(cell).name));
-        let not_run = scenarios.into_iter().flatten().filter(|(name, _)| !planned.contains(**name));
-        let incomplete = BTreeSet::from_iter(not_run.flat_map(|(_, features)| features));
+        let all_cells = Vec::from_iter(&report.cells);
+        let missing = run.iter().flat_map(|run| run.missing_scenarios(&all_cells));
         let judge = |(name, cells): (String, Vec<usize>)| {
             let reports = Vec::from_iter(cells.iter().map(|index| &report.cells[*index]));
             (name, Grounds { standing: standing_of(&reports, unofficial), cells })
         };
         let mut features = BTreeMap::from_iter(by_feature.into_iter().map(judge));
-        for feature in incomplete {
+        for feature in missing.flat_map(|scenario| features_of(&scenario)) {
             let untested = Grounds { standing: Standing::Untested, cells: Vec::new() };
-            let grounds = features.entry((*feature).to_owned()).or_insert(untested);
+            let grounds = features.entry(feature.to_owned()).or_insert(untested);
             if grounds.standing == Standing::Passed {
                 grounds.standing = Standing::Untested;
             }

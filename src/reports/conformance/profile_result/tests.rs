@@ -229,6 +229,16 @@ fn a_filtered_run_names_what_it_has_left_out() {
 }
 
 #[test]
+fn a_feature_with_a_changed_scenario_has_not_passed() {
+    let report = passing_report(&plan(&request("kafka.broker", &["java", "rust"])));
+    let changed_cells = report.cells.iter().filter(|cell| cell.scenario == OPTIONAL);
+    let unofficial = BTreeSet::from_iter(changed_cells.map(|cell| cell.id.clone()));
+    let standings = Assessment::of(&report, &unofficial, REVISION).standings();
+    assert_eq!(standings.features["share_groups"], Standing::Untested);
+    assert_eq!(standings.features["transactions"], Standing::Passed);
+}
+
+#[test]
 fn the_durability_of_a_cluster_is_tested_only_with_its_commands() {
     for (can_restart, expected) in [(false, Standing::Untested), (true, Standing::Passed)] {
         let mut settings = BrokerSettings::default();
