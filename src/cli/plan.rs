@@ -5,11 +5,11 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use super::{exit, output};
-use crate::checks::format_count;
 use crate::drivers::Error;
 use crate::drivers::planning::selection::Selection;
 use crate::drivers::planning::{load, secrets, worker_dirs};
 use crate::plan::{self, Plan, Request, Unit, UnitKind};
+use crate::reports::server_config;
 use crate::reports::text::escape_line;
 use crate::suite::{LoadedFiles, Problem, scenario_id};
 
@@ -53,11 +53,9 @@ pub fn table(plan: &Plan) -> String {
 
 fn write_server_configs(plan: &Plan, text: &mut String) {
     let configs = plan.units.iter().flat_map(|unit| unit.server.configs());
-    let counts =
-        BTreeSet::from_iter(configs.map(|(_, config)| (config.file, config.applied.len())));
-    for (file, count) in counts {
-        let settings = format_count(count as u64, "setting");
-        let _ = writeln!(text, "{}: {settings} applied", escape_line(&file));
+    for headline in BTreeSet::from_iter(configs.map(|(_, config)| server_config::headline(&config)))
+    {
+        let _ = writeln!(text, "{}", escape_line(&headline));
     }
 }
 

@@ -47,7 +47,7 @@ pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> Stri
     }
     parts.extend(section("Recovery after faults", recovery_times(diagnostics)));
     parts.extend(section(upgrade_steps::TITLE, downtimes(diagnostics)));
-    let settings = server_config::lines(&diagnostics.notes, usize::MAX);
+    let settings = server_config::lines(&diagnostics.notes, server_config::Detail::Full);
     let whole = |line: &String| escape_markup(&text::escape_line_max(line, usize::MAX));
     let settings = settings.iter().map(|line| format!("- {}", whole(line)));
     parts.extend(section(server_config::TITLE, settings.collect()));

@@ -27,7 +27,7 @@ mod long_runs;
 pub mod markdown;
 mod notices;
 pub mod progress;
-mod server_config;
+pub(crate) mod server_config;
 pub(crate) mod service;
 mod service_details;
 pub(crate) mod status;

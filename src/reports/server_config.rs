@@ -10,10 +10,25 @@ use crate::verdict::notes::{NotesByCell, UsedConfig};
 
 pub(super) const TITLE: &str = "Server configuration";
 /// The keys of each list in a terminal.
-pub(super) const BRIEF_KEYS: usize = 3;
+const BRIEF_KEYS: usize = 3;
 
-/// Each list has at most `max_keys` names.
-pub(super) fn lines(notes: &NotesByCell, max_keys: usize) -> Vec<String> {
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Detail {
+    /// For a terminal, which has no room for the applied keys.
+    Brief,
+    Full,
+}
+
+/// Such as `broker.conf: 12 settings applied`.
+pub(crate) fn headline(config: &ServerConfig) -> String {
+    format!("{}: {} applied", config.file, format_count(config.applied.len() as u64, "setting"))
+}
+
+pub(super) fn lines(notes: &NotesByCell, detail: Detail) -> Vec<String> {
+    let max_keys = match detail {
+        Detail::Brief => BRIEF_KEYS,
+        Detail::Full => usize::MAX,
+    };
     let mut by_file: BTreeMap<&String, Vec<(&str, &UsedConfig)>> = BTreeMap::new();
     for (id, cell) in notes {
         for used in &cell.settings {
@@ -22,11 +37,9 @@ pub(super) fn lines(notes: &NotesByCell, max_keys: usize) -> Vec<String> {
     }
     let all = Vec::from_iter(by_file.values().flatten().map(|(_, used)| *used));
     let mut lines = Vec::new();
-    for (file, uses) in &by_file {
+    for uses in by_file.values() {
         let config = &uses[0].1.config;
-        let applied = BTreeSet::from_iter(config.applied.keys().cloned());
-        let count = format_count(applied.len() as u64, "setting");
-        lines.push(format!("{file}: {count} applied"));
+        lines.push(headline(config));
         let mut lists: Vec<(String, BTreeSet<String>)> = Vec::new();
         let mut add = |label: String, keys: BTreeSet<String>| match lists
             .iter_mut()
@@ -43,9 +56,8 @@ pub(super) fn lines(notes: &NotesByCell, max_keys: usize) -> Vec<String> {
             add(format!("{scenario} needs its own value of"), used.overridden.clone());
             add(String::from("lowered to fit the nodes"), used.lowered.clone());
         }
-        // A terminal has room for too few of them to be of use.
-        if max_keys > BRIEF_KEYS {
-            add(String::from("applied"), applied);
+        if detail == Detail::Full {
+            add(String::from("applied"), config.applied.keys().cloned().collect());
         }
         for (reason, keys) in &config.left_out {
             add(format!("left out, {}", describe(*reason)), keys.clone());

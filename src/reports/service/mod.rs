@@ -66,7 +66,7 @@ impl ServiceResult {
             comparison: run.comparison(),
             rulings: run.rulings(),
             upgrade_steps: upgrade_steps::of_service(run.report, run.notes),
-            server_config: server_config::lines(run.notes, server_config::BRIEF_KEYS),
+            server_config: server_config::lines(run.notes, server_config::Detail::Brief),
             warnings: run.warnings(),
             not_tested: run.not_tested(),
             suite: run.facts.suite.clone(),
