@@ -58,7 +58,11 @@ impl References {
         Self { statuses: watch::Sender::default(), early_display }
     }
 
-    /// Shows only the first finding of a run, because the verdicts soon list them all.
+    /// A run shows only its first finding early, because the verdicts soon list them all.
+    pub(super) fn has_shown_early_finding(&self) -> bool {
+        self.early_display.lock().is_none()
+    }
+
     pub(super) fn show_early_finding(&self, text: String) {
         if let Some(display) = self.early_display.lock().take() {
             let _ = display.send(ProgressEvent::Note { text });

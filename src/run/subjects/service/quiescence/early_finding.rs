@@ -13,7 +13,8 @@ use crate::run::context::UnitContext;
 pub(super) async fn show(context: &UnitContext, spec: &StateSpec) {
     let Some(references) = context.progress().reference_link.references.get() else { return };
     let Some(scenario) = UnitId::parse(&context.unit.id).scenario_in(TRY_PROPERTY) else { return };
-    if !references.wait_for_serial_runs(&context.unit).await {
+    if !references.wait_for_serial_runs(&context.unit).await || references.has_shown_early_finding()
+    {
         return;
     }
     let serial_runs = context.fault_free_runs();
