@@ -367,18 +367,24 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_number_a_note_or_a_duplicate_is_not_awaited() {
-        for rows in [
-            String::from("o=e-1 state=done n=2 due=1799999990"),
-            format!("{DONE} error=timeout"),
-            format!("{DONE},{DONE}"),
-        ] {
+    fn a_wrong_number_or_a_note_is_not_awaited() {
+        for row in ["o=e-1 state=done n=2 due=1799999990", &format!("{DONE} error=timeout")] {
             for writes in [1, 2] {
-                let found = review(jobs(&rows, 3), &reference(writes));
-                let is_final = matches!(found, Review::Different | Review::Duplicated(_));
-                assert!(is_final, "{rows}: {found:?}");
+                let found = review(jobs(row, 3), &reference(writes));
+                assert!(matches!(found, Review::Different), "{row}: {found:?}");
             }
         }
+    }
+
+    #[test]
+    fn a_duplicate_names_its_event_and_is_not_awaited() {
+        let twice = || jobs(&format!("{DONE},{DONE}"), 3);
+        let found = review(twice(), &reference(1));
+        let Review::Duplicated(events) = found else { panic!("{found:?}") };
+        assert_eq!(Vec::from_iter(events), ["e-1"]);
+        // A table whose rows are rewritten may be a queue, in which a second row is no effect yet.
+        let found = review(twice(), &reference(2));
+        assert!(matches!(found, Review::Different), "{found:?}");
     }
 
     #[test]
