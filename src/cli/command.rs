@@ -28,6 +28,10 @@ use crate::drivers::planning::worker_dirs;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
 
+/// As on the main thread. A debug build keeps several copies of each nested future on the stack,
+/// which leaves too little of the default 2 MiB.
+const STACK_BYTES: usize = 8 << 20;
+
 /// Run chaos and conformance tests on real Kafka, Pulsar and PostgreSQL servers.
 #[derive(Debug, Parser)]
 #[command(version, propagate_version = true, max_term_width = 100)]
@@ -313,7 +317,8 @@ pub fn main() -> u8 {
         Some(expanded) => output::report_error(expanded.locate(error)),
         None => output::report_error(error),
     };
-    match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    match builder.enable_all().thread_stack_size(STACK_BYTES).build() {
         Ok(runtime) => run_on(runtime, command).unwrap_or_else(report_error),
         Err(error) => {
             output::fail(exit::INCONCLUSIVE, format!("cannot start the runtime: {error}"))

@@ -20,7 +20,9 @@ use crate::wait::{self, PollOutcome};
 pub(super) async fn wait_for(context: &UnitContext, phase: &str, condition: &PhaseEndCondition) {
     let started = Instant::now();
     let poll = || async {
-        both(evaluate(context, condition, started).await, is_ready_for_replay(context, phase))
+        // This future is large, and without the box every caller would copy it on the stack.
+        let outcome = Box::pin(evaluate(context, condition, started)).await;
+        both(outcome, is_ready_for_replay(context, phase))
     };
     let explain = |waited| subjects::of_role(context, Role::Consumer).explain_timeout(waited);
     waiting::record_wait(context, phase, condition, poll, explain).await;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::binary::run;
+use super::binary::{run, run_with_env};
 use super::engine::expect_cleaned_up;
 use super::scenarios::expect_quick_evidence;
 
@@ -29,7 +29,9 @@ fn list(value: &Value) -> &[Value] {
 
 /// Runs a selection of the shipped suites, which must succeed, and returns its cells.
 fn run_cells(selection: &[&str]) -> Vec<Value> {
-    let output = run(&[&["run"], selection].concat());
+    // Half of the default. A rare path must not depend on what is left of a thread's stack.
+    let small_stack = ("RUST_MIN_STACK", "1048576");
+    let output = run_with_env(&[&["run"], selection].concat(), &[small_stack]);
     output.expect_exit_code(0).expect_well_formed_junit();
     let report = output.report();
     assert!(report["summary"]["controls"].as_u64() > Some(0));
