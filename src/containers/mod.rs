@@ -14,5 +14,6 @@ pub mod image;
 mod output;
 #[cfg(feature = "servers")]
 mod run_tags;
+#[cfg(feature = "servers")]
 pub(crate) mod server_logs;
 pub mod spec;
