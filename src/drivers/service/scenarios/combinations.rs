@@ -9,8 +9,9 @@ use crate::drivers::service::code_paths::CodePath;
 use crate::drivers::service::matrix::{
     Combination, Disruption, Matrix, Position, Setting, Status, can_partition, is_effect,
 };
+use crate::drivers::service::pipeline::Intake;
 use crate::names::BrokerKind;
-use crate::names::interaction::{Dependency, Operation};
+use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::spec::FaultSpec;
 use crate::spec::duration::DurationSpec;
 use crate::spec::interaction::InteractionFault;
@@ -126,6 +127,11 @@ impl Builder<'_> {
             scenario = scenarios.delay_last_event(scenario);
         } else {
             fault.later_events = self.later_events(&scenario, &fault);
+            let is_held_until_kill =
+                disruption == Disruption::KilledBefore && fault.lasts.is_some();
+            fault.overtaken = is_held_until_kill
+                && fault.later_events == Some(LATER_EVENTS)
+                && self.follows_inner_topic();
         }
         if fault.refuses_fetches() {
             scenario.update_state_check(|spec| spec.may_stop = Some(Risk::RefusedFetch));
@@ -252,6 +258,19 @@ impl Builder<'_> {
         Some(spare.min(LATER_EVENTS)).filter(|count| can_hold_back && *count > 0)
     }
 
+    /// Whether the event has come through a topic that a service wrote. There, concurrent handlers
+    /// can put event 7 behind event 8, and only an event that is published later can overtake it.
+    fn follows_inner_topic(&self) -> bool {
+        let Matrix { service, flow, .. } = self.matrix;
+        let is_publish_to_itself = |request: &Interaction| {
+            request.operation == Operation::Publish
+                && service.consumer.topics.contains(&request.object)
+        };
+        let mut earlier_steps = flow.steps[..self.combination.step].iter();
+        flow.intake == Intake::Subscriptions
+            || flow.is_main() && earlier_steps.any(|step| is_publish_to_itself(&step.interaction))
+    }
+
     fn duration_ms(&self) -> Option<u64> {
         let Matrix { service, behaviour, flow } = self.matrix;
         let Combination { step, disruption, position } = self.combination;
@@ -301,5 +320,47 @@ impl Builder<'_> {
             && position == disruption.positions()[0]
             && matches!(self.matrix.flow.setting, Setting::Normal)
             && !self.matrix.can_lose_ack(self.combination)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::drivers::service::behaviour::Behaviour;
+    use crate::drivers::service::description::Service;
+    use crate::drivers::service::matrix::tests::service;
+    use crate::drivers::service::pipeline::Member;
+    use crate::drivers::service::steps::Step;
+    use crate::suite::program::ProgramSpec;
+
+    /// The default scenarios that publish a later event before their kill, if the consumer first
+    /// publishes each event to `{topic}-work`.
+    fn overtaken(service: &Service) -> Vec<String> {
+        let mut behaviour = Behaviour::typical(service);
+        let mut publish = Interaction::any(service.entry, Dependency::Broker, Operation::Publish);
+        publish.object = String::from("{topic}-work");
+        behaviour.normal.steps.insert(1, Step::typical(publish, (1..=10).collect()));
+        let mut candidates = Scenarios { service, behaviour: &behaviour }.candidates();
+        candidates.retain(|candidate| {
+            let mut faults = candidate.scenario.faults.iter().filter_map(FaultSpec::as_interaction);
+            candidate.is_default && faults.any(|fault| fault.overtaken)
+        });
+        candidates.into_iter().map(|candidate| candidate.name).collect()
+    }
+
+    #[test]
+    fn an_event_from_a_topic_that_a_service_wrote_is_overtaken_before_the_kill() {
+        assert_eq!(overtaken(&service(false)), [""; 0]);
+
+        let mut two_stages = service(false);
+        two_stages.consumer.topics = ["{topic}", "{topic}-work"].map(String::from).into();
+        assert_eq!(overtaken(&two_stages), ["killed-before-commit"]);
+
+        let subscriptions = serde_json::json!([{"topic": "{topic}-work", "group": "billing"}]);
+        let subscriptions = serde_json::from_value(subscriptions).expect("subscriptions");
+        let program = ProgramSpec { subscriptions, ..ProgramSpec::default() };
+        let others = vec![Member { name: "billing", program }];
+        let pipeline = Service { others, ..service(false) };
+        assert_eq!(overtaken(&pipeline), ["billing-killed-before-commit"]);
     }
 }
