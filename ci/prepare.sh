@@ -13,6 +13,16 @@ trap 'exit 130' INT TERM
 
 # A script names its further needs (see ci/prerequisites) in `needs`.
 prepare() {
+  request_images
+  local built=0
+  "$@" || built=$?
+  say "the build ended with $built"
+  [ "$built" = 0 ] || exit "$built"
+  wait_for_images
+}
+
+# Starts the engine, and obtains the images in the background, until `wait_for_images`.
+request_images() {
   local all_needs obtain_images=pull_images
   read -ra all_needs <<<"engine build ${needs-}"
   if may_install; then
@@ -26,18 +36,12 @@ prepare() {
   "$here/prerequisites" "${all_needs[@]}" || exit $?
 
   images_log=$(mktemp)
-  say "images: ${obtain_images%_images}ing them beside the build (log: $images_log)"
+  say "images: ${obtain_images%_images}ing them in the background (log: $images_log)"
   # A process group of its own, so that all of it can be ended at once.
   set -m
   "$obtain_images" >"$images_log" 2>&1 &
   images_job=$!
   set +m
-
-  local built=0
-  "$@" || built=$?
-  say "the build ended with $built"
-  [ "$built" = 0 ] || exit "$built"
-  wait_for_images
 }
 
 start_engine() {
