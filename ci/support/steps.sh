@@ -48,14 +48,11 @@ keep_panics() {
   grep -aE -A 2 "^ *thread '.*panicked at" "$1" | cut -c 1-300 >>"$scratch/panics"
 }
 
-# in_background FUNCTION: run its steps at the lowest priority. `join_background` prints the output.
+# in_background FUNCTION: run its steps beside the next ones. `join_background` prints the output.
 in_background() {
   # Its own process group lets `end_steps` stop all of it.
   set -m
-  (
-    renice 19 -p "$BASHPID" >/dev/null
-    "$1"
-  ) >"$scratch/$1.log" 2>&1 </dev/null &
+  "$1" >"$scratch/$1.log" 2>&1 </dev/null &
   background_jobs[$!]=$1
   set +m
 }
