@@ -53,28 +53,31 @@ fn expect_cleaned_up(output: &CliOutput) {
     assert_eq!(resources_of_run(report["run"]["id"].as_str().expect("an id")), [""; 0]);
 }
 
-/// The bug sets a marker in Valkey first, so a duplicate is harmless and a crash loses the order.
-#[test]
-#[ignore = "needs a container engine"]
-fn the_compose_example_fails_only_where_its_bug_matters() {
-    let (mut runner, out_dir) = ackproof_command(&["try", "--workers", "rust", "--settle", "1"]);
-    runner.args(["--only", "published-twice,killed-before-commit", "--dir"]).arg(out_dir.path());
-    runner.current_dir("fixtures/services/compose").env("BUG", "claim-before-write");
-    if has_image("ackproof/example-python") {
-        runner.args(["--compose", "compose.yaml", "--compose", "compose.local.yaml"]);
-        runner.args(["--service", "billing"]);
-    }
-    let output = collect_output(runner.output().expect("ackproof runs"), out_dir);
-    let cells = verified_cells(&output, 1);
-    expect_cell(&cells, "try/published-twice", "pass", &[]);
-    let crash = expect_cell(&cells, "try/killed-before-commit", "fail", &["interaction"]);
-    assert_eq!(crash["marks"]["lost"], json!(["e-0007"]), "{crash:#}");
-    assert!(crash["reason"].to_string().contains("has 0 rows"), "{crash:#}");
-    expect_cleaned_up(&output);
-}
-
 mod extended {
     use super::*;
+
+    /// The bug sets a marker in Valkey first: a duplicate is harmless, but a crash loses the order.
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn the_compose_example_fails_only_where_its_bug_matters() {
+        let (mut runner, out_dir) =
+            ackproof_command(&["try", "--workers", "rust", "--settle", "1"]);
+        runner
+            .args(["--only", "published-twice,killed-before-commit", "--dir"])
+            .arg(out_dir.path());
+        runner.current_dir("fixtures/services/compose").env("BUG", "claim-before-write");
+        if has_image("ackproof/example-python") {
+            runner.args(["--compose", "compose.yaml", "--compose", "compose.local.yaml"]);
+            runner.args(["--service", "billing"]);
+        }
+        let output = collect_output(runner.output().expect("ackproof runs"), out_dir);
+        let cells = verified_cells(&output, 1);
+        expect_cell(&cells, "try/published-twice", "pass", &[]);
+        let crash = expect_cell(&cells, "try/killed-before-commit", "fail", &["interaction"]);
+        assert_eq!(crash["marks"]["lost"], json!(["e-0007"]), "{crash:#}");
+        assert!(crash["reason"].to_string().contains("has 0 rows"), "{crash:#}");
+        expect_cleaned_up(&output);
+    }
 
     #[test]
     #[ignore = "needs a container engine"]

@@ -142,11 +142,6 @@ mod extended {
         let cell = expect_cell(&cells, "chaos/seed-1", "pass", &["partition", "leader_loss"]);
         assert!(list(&cell["faults"]).iter().all(|fault| fault["healed"] == true), "{cell:#}");
     }
-}
-
-/// A complete `try` keeps every core busy.
-mod exclusive {
-    use super::*;
 
     #[test]
     #[ignore = "needs a container engine"]
