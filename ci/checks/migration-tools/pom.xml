@@ -9,12 +9,18 @@
     <dependency>
       <groupId>org.flywaydb</groupId>
       <artifactId>flyway-database-postgresql</artifactId>
-      <version>11.20.1</version>
+      <version>13.15.0</version>
+    </dependency>
+    <!-- Flyway needs Jackson to read a database's settings from a map. -->
+    <dependency>
+      <groupId>tools.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
+      <version>3.3.1</version>
     </dependency>
     <dependency>
       <groupId>org.liquibase</groupId>
       <artifactId>liquibase-core</artifactId>
-      <version>4.33.0</version>
+      <version>5.0.5</version>
     </dependency>
     <dependency>
       <groupId>info.picocli</groupId>
@@ -24,7 +30,7 @@
     <dependency>
       <groupId>org.mybatis</groupId>
       <artifactId>mybatis-migrations</artifactId>
-      <version>3.4.0</version>
+      <version>3.5.0</version>
     </dependency>
     <dependency>
       <groupId>org.postgresql</groupId>
