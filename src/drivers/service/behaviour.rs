@@ -55,6 +55,8 @@ pub(super) struct Behaviour {
     pub ack_delay_ms: u64,
     /// The workers that get the last event on only some of their topics.
     pub partly_reached: BTreeSet<String>,
+    /// Whether the consumer passes events to itself through a topic.
+    pub has_inner_topic: bool,
     pub sharing: Sharing,
     /// The number of distinct message keys.
     pub keys: usize,
@@ -139,6 +141,7 @@ impl Behaviour {
             mock_calls: BTreeSet::new(),
             ack_delay_ms: 0,
             partly_reached: BTreeSet::new(),
+            has_inner_topic: false,
             sharing: Sharing::default(),
             keys: KEYS as usize,
             fixed_port: None,
@@ -192,6 +195,9 @@ impl Behaviour {
             start_up_time: start_up_times.min().unwrap_or_default(),
             mock_calls,
             ack_delay_ms: ack_delays_ms.max().unwrap_or(0),
+            has_inner_topic: histories
+                .iter()
+                .any(|history| habits::has_inner_topic(history, service.entry)),
             keys: keys.len(),
             fixed_port: fixed_port(histories),
             acknowledges,

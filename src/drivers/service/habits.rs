@@ -8,7 +8,7 @@ use crate::checks::state::{footprints, recorded_tables};
 use crate::completion::limits::{BEYOND_OVERLOAD, GROUP_EVENTS, OWN_PAUSE};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::event::names::Consumed;
+use crate::evidence::event::names::{Consumed, UsedNames};
 use crate::evidence::event::table::{TableKind, events_in};
 use crate::evidence::starvation::Starvation;
 use crate::names::event_id::{event_id, ordinal_of};
@@ -39,6 +39,16 @@ pub(super) fn partly_reached(history: &History, event: u32) -> BTreeSet<String> 
         }
     }
     workers
+}
+
+/// Whether a worker consumes a topic to which it has published events. A reader without a group
+/// does not count, because it has no ACK that could come too early.
+pub(super) fn has_inner_topic(history: &History, worker: &str) -> bool {
+    UsedNames::all_in(history).filter(|used| used.worker == worker).any(|used| {
+        let is_consumed =
+            |topic: &str| used.read.iter().any(|read| read.topic == topic && read.group.is_some());
+        used.written.iter().any(|written| written.has_events && is_consumed(&written.topic))
+    })
 }
 
 /// The time from a worker's first start until it asked for messages.

@@ -11,7 +11,7 @@ use crate::drivers::service::matrix::{
 };
 use crate::drivers::service::pipeline::Intake;
 use crate::names::BrokerKind;
-use crate::names::interaction::{Dependency, Interaction, Operation};
+use crate::names::interaction::{Dependency, Operation};
 use crate::spec::FaultSpec;
 use crate::spec::duration::DurationSpec;
 use crate::spec::interaction::InteractionFault;
@@ -261,14 +261,11 @@ impl Builder<'_> {
     /// Whether the event has come through a topic that a service wrote. There, concurrent handlers
     /// can put event 7 behind event 8, and only an event that is published later can overtake it.
     fn follows_inner_topic(&self) -> bool {
-        let Matrix { service, flow, .. } = self.matrix;
-        let is_publish_to_itself = |request: &Interaction| {
-            request.operation == Operation::Publish
-                && service.consumer.topics.contains(&request.object)
-        };
-        let mut earlier_steps = flow.steps[..self.combination.step].iter();
+        let Matrix { behaviour, flow, .. } = self.matrix;
+        let first_publish = flow.first_of(Operation::Publish);
+        let follows_publish = first_publish.is_some_and(|publish| publish < self.combination.step);
         flow.intake == Intake::Subscriptions
-            || flow.is_main() && earlier_steps.any(|step| is_publish_to_itself(&step.interaction))
+            || flow.is_main() && behaviour.has_inner_topic && follows_publish
     }
 
     fn duration_ms(&self) -> Option<u64> {
@@ -331,12 +328,14 @@ mod tests {
     use crate::drivers::service::matrix::tests::service;
     use crate::drivers::service::pipeline::Member;
     use crate::drivers::service::steps::Step;
+    use crate::names::interaction::Interaction;
     use crate::suite::program::ProgramSpec;
 
     /// The default scenarios that publish a later event before their kill, if the consumer first
     /// publishes each event to `{topic}-work`.
-    fn overtaken(service: &Service) -> Vec<String> {
+    fn overtaken(service: &Service, has_inner_topic: bool) -> Vec<String> {
         let mut behaviour = Behaviour::typical(service);
+        behaviour.has_inner_topic = has_inner_topic;
         let mut publish = Interaction::any(service.entry, Dependency::Broker, Operation::Publish);
         publish.object = String::from("{topic}-work");
         behaviour.normal.steps.insert(1, Step::typical(publish, (1..=10).collect()));
@@ -350,17 +349,14 @@ mod tests {
 
     #[test]
     fn an_event_from_a_topic_that_a_service_wrote_is_overtaken_before_the_kill() {
-        assert_eq!(overtaken(&service(false)), [""; 0]);
-
-        let mut two_stages = service(false);
-        two_stages.consumer.topics = ["{topic}", "{topic}-work"].map(String::from).into();
-        assert_eq!(overtaken(&two_stages), ["killed-before-commit"]);
+        assert_eq!(overtaken(&service(false), false), [""; 0]);
+        assert_eq!(overtaken(&service(false), true), ["killed-before-commit"]);
 
         let subscriptions = serde_json::json!([{"topic": "{topic}-work", "group": "billing"}]);
         let subscriptions = serde_json::from_value(subscriptions).expect("subscriptions");
         let program = ProgramSpec { subscriptions, ..ProgramSpec::default() };
         let others = vec![Member { name: "billing", program }];
         let pipeline = Service { others, ..service(false) };
-        assert_eq!(overtaken(&pipeline), ["billing-killed-before-commit"]);
+        assert_eq!(overtaken(&pipeline, false), ["billing-killed-before-commit"]);
     }
 }
