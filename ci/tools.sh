@@ -17,8 +17,9 @@ cached() (
   echo "$folder"
 )
 
+# Uses the runtime that `cached` was given.
 install_venv() {
-  python3 -m venv "$1" && "$1/bin/pip" install --quiet --disable-pip-version-check -r "$2"
+  "$runtime" -m venv "$1" && "$1/bin/pip" install --quiet --disable-pip-version-check -r "$2"
 }
 
 install_node_modules() {
@@ -27,9 +28,10 @@ install_node_modules() {
 }
 
 # Export the bin folder of a virtual environment that can run the programs in fixtures/consumers.
+# pulsar-client has no wheel for a newer Python than the one in .python-version.
 provide_consumer_python() {
   local venv
-  venv=$(cached python3 install_venv fixtures/consumers/requirements.txt) || return
+  venv=$(cached "python$(<.python-version)" install_venv fixtures/consumers/requirements.txt) || return
   export ACKPROOF_TEST_PYTHON_BIN=$venv/bin
 }
 
