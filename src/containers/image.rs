@@ -13,6 +13,7 @@ use self::registry::pull;
 pub(crate) use self::releases::list_releases;
 use super::engine::DockerEngine;
 use super::spec::ServerSpec;
+use crate::env::docker::inspect_image;
 use crate::env::settings::RECIPES;
 use crate::env::{EnvError, checkout, settings};
 use crate::process::tool;
@@ -125,7 +126,7 @@ pub async fn resolve(
 
 /// Whether the image comes from a recipe that lacked the commands of a cluster's roles.
 async fn is_standalone_only(engine: &DockerEngine, name: &str) -> bool {
-    let image = engine.docker().inspect_image(name).await.ok();
+    let image = inspect_image(engine.docker(), name).await.ok();
     let labels = image.and_then(|image| image.config?.labels).unwrap_or_default();
     labels.contains_key("dev.ackproof.recipe") && !labels.contains_key("dev.ackproof.cluster")
 }
@@ -218,7 +219,7 @@ pub(super) async fn find(
     name: &str,
     source: &'static str,
 ) -> Result<Option<ResolvedImage>, ImageError> {
-    let Ok(image) = engine.docker().inspect_image(name).await else { return Ok(None) };
+    let Ok(image) = inspect_image(engine.docker(), name).await else { return Ok(None) };
     platform::check(engine, name, image.architecture.as_deref().unwrap_or_default()).await?;
     let pinned_digest = name.split_once('@').map_or("", |(_, digest)| digest);
     let digest = image

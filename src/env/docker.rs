@@ -6,6 +6,8 @@ pub(crate) mod queries;
 use std::time::Duration;
 
 use bollard::errors::Error;
+use bollard::models::ImageInspect;
+use bollard::query_parameters::InspectImageOptions;
 use bollard::{API_DEFAULT_VERSION, Docker};
 
 use self::endpoint::Endpoint;
@@ -56,6 +58,10 @@ async fn connect(endpoint: &Endpoint, timeout: Duration) -> Result<DockerConnect
         Err(_) => format!("no response within {timeout:?}"),
     };
     Err(connection_error(format!("{endpoint}: {reason}; {}", remedy(endpoint, &reason))))
+}
+
+pub(crate) async fn inspect_image(docker: &Docker, name: &str) -> Result<ImageInspect, Error> {
+    docker.inspect_image(name, None::<InspectImageOptions>).await
 }
 
 fn connection_error(reason: impl std::fmt::Display) -> EnvError {
@@ -114,6 +120,8 @@ fn remedy(endpoint: &Endpoint, reason: &str) -> String {
 mod tests {
     use std::net::TcpListener;
 
+    use base64::prelude::{BASE64_STANDARD, Engine};
+
     use super::*;
 
     fn at(host: &str) -> Endpoint {
@@ -125,7 +133,10 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let mut endpoint = at(&format!("tcp://{}", listener.local_addr().expect("an address")));
         let folder = tempfile::TempDir::new().expect("a folder");
-        std::fs::write(folder.path().join("ca.pem"), "").expect("written");
+        let authority = rcgen::generate_simple_self_signed([]).expect("a certificate").cert;
+        let encoded = BASE64_STANDARD.encode(authority.der());
+        let pem = format!("-----BEGIN CERTIFICATE-----\n{encoded}\n-----END CERTIFICATE-----\n");
+        std::fs::write(folder.path().join("ca.pem"), pem).expect("written");
         for (certificates, fix) in [(None, "DOCKER_HOST"), (Some(folder.path()), "key.pem")] {
             endpoint.certificates = certificates.map(std::path::Path::to_path_buf);
             let error = connect(&endpoint, Duration::from_millis(50))

@@ -17,6 +17,8 @@ pub mod run_lock;
 pub(crate) mod search_path;
 #[cfg(feature = "servers")]
 pub mod settings;
+#[cfg(feature = "servers")]
+pub(crate) mod tls;
 
 use crate::evidence::event::Process;
 

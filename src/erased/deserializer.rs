@@ -1,6 +1,8 @@
 //! The side of the erasure that the deserialised types see: Serde's traits, implemented on the
 //! object-safe ones. Its generic code is compiled for each type, so it stays small.
 
+#![expect(clippy::question_mark, reason = "`?` would add two generic calls for each type")]
+
 use std::fmt;
 
 use serde::de::{self, DeserializeSeed, Error as _, Expected, Unexpected, Visitor};

@@ -31,7 +31,7 @@ use super::relay::{Relay, RelayListener};
 use super::spawner::{ProcessSpec, RunningProcess, SpawnedProcess};
 use super::tag::TAG_VARIABLE;
 use crate::env::EnvError;
-use crate::env::docker::{DockerConnection, RUNNER_IMAGE_ADVICE};
+use crate::env::docker::{DockerConnection, RUNNER_IMAGE_ADVICE, inspect_image};
 use crate::evidence::event::Exit;
 use crate::evidence::secrets::redact_log;
 
@@ -75,7 +75,7 @@ pub(super) async fn spawn(
         }
     };
     let listener = listener.map_err(|e| EnvError::new(&context, e))?;
-    let defaults = docker.inspect_image(image).await.map_err(failed)?.config.unwrap_or_default();
+    let defaults = inspect_image(&docker, image).await.map_err(failed)?.config.unwrap_or_default();
     let mut program = program.clone();
     jvm::keep_image_options(&mut program.env, defaults.env.as_deref().unwrap_or_default());
     let stop_signal =

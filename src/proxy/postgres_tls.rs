@@ -90,11 +90,11 @@ mod tests {
 
     use tokio::net::TcpListener;
     use tokio_rustls::TlsConnector;
-    use tokio_rustls::rustls::crypto::ring::default_provider;
     use tokio_rustls::rustls::pki_types::ServerName;
     use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
     use super::*;
+    use crate::env::tls::crypto_provider;
     use crate::proxy::login::LoginFilter;
 
     const STARTUP: &[u8] = b"\0\0\0\x12\0\x03\0\0user\0app\0\0";
@@ -108,7 +108,7 @@ mod tests {
     fn connector() -> TlsConnector {
         let mut roots = RootCertStore::empty();
         roots.add(tls::identity().expect("an identity").certificate).expect("a certificate");
-        let config = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+        let config = ClientConfig::builder_with_provider(crypto_provider())
             .with_safe_default_protocol_versions()
             .expect("protocol versions")
             .with_root_certificates(roots)

@@ -3,9 +3,10 @@
 use std::sync::{Arc, LazyLock};
 
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::crypto::ring::default_provider;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::{Error, ServerConfig};
+
+use crate::env::tls::crypto_provider;
 
 #[derive(Clone)]
 pub(crate) struct Identity {
@@ -25,7 +26,7 @@ fn generate() -> Result<Identity, Error> {
         .map_err(|error| Error::General(error.to_string()))?;
     let certificate = generated.cert.der().clone();
     let key = PrivateKeyDer::Pkcs8(generated.signing_key.serialize_der().into());
-    let mut config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+    let mut config = ServerConfig::builder_with_provider(crypto_provider())
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()
         .with_single_cert(vec![certificate.clone()], key)?;

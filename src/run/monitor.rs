@@ -44,7 +44,7 @@ async fn report_status(context: &UnitContext) {
     }
     let started = Instant::now();
     let mut recent_counts = VecDeque::from([0]);
-    for elapsed_s in 1.. {
+    for elapsed_s in 1..u64::MAX {
         wait::sleep_until(started + Duration::from_secs(elapsed_s)).await;
         let delivered = context.progress().event_counts().received;
         let window_s = recent_counts.len();

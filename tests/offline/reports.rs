@@ -75,7 +75,7 @@ fn junit_statuses(xml: &str) -> Vec<Vec<String>> {
                         .normalized_value(quick_xml::XmlVersion::Implicit1_0)
                         .unwrap();
                 }
-                let name = String::from_utf8(tag.name().as_ref().to_vec()).unwrap();
+                let name = tag.name().into_inner().to_owned();
                 match name.as_str() {
                     "testcase" => cases.push(Vec::new()),
                     "failure" | "error" | "skipped" => cases.last_mut().unwrap().push(name),

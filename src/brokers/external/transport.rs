@@ -11,11 +11,12 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::client::WebPkiServerVerifier;
 use tokio_rustls::rustls::pki_types::ServerName;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use super::certificates::{self, AnyHostName};
 use super::error::ClusterError;
 use super::truststore::Certificates;
+use crate::env::tls::crypto_provider;
 
 /// Time limit of a connection attempt, and of each of the gateway's own requests.
 const TIMEOUT: Duration = Duration::from_secs(8);
@@ -74,7 +75,7 @@ pub(super) fn tls_connector(
     if roots.is_empty() {
         return Err(ClusterError::NoCertificate);
     }
-    let provider = Arc::new(crypto::ring::default_provider());
+    let provider = crypto_provider();
     let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone());
     let verifier = verifier.build().map_err(|_| ClusterError::NoCertificate)?;
     let builder =

@@ -333,7 +333,7 @@ mod tests {
     fn a_batch_is_split_into_its_messages() {
         let metadata = parse(&[(PROPERTIES, b"{}"), (PARTITION_KEY, b"k10"), (BATCH_SIZE, b"2")]);
         let mut body = Vec::new();
-        for n in [b'1', b'2'] {
+        for n in *b"12" {
             // properties { key: "ce_id" value: "eN" }, payload_size: 1, event_time: 9
             let meta = [10, 11, 10, 5, b'c', b'e', b'_', b'i', b'd', 18, 2, b'e', n, 24, 1, 40, 9];
             body.extend(17_u32.to_be_bytes());

@@ -38,9 +38,11 @@ const DEFAULT_INTERVAL_MS: u64 = 50;
 pub(crate) struct ChaosArguments {
     /// Run one schedule for each of these seeds, such as `7`, `1,5,9` or `1..10` (at most 100).
     #[arg(long = "seed", visible_alias = "seeds", default_value = "1", value_parser = parse_seeds)]
-    #[arg(default_value_if("search_for", ArgPredicate::IsPresent, "1"))]
-    #[arg(default_value_if("budget", ArgPredicate::IsPresent, "1"))]
-    #[arg(default_value_if("vary", "true", "1..20"))]
+    #[arg(default_value_ifs = [
+        ("search_for", ArgPredicate::IsPresent, "1"),
+        ("budget", ArgPredicate::IsPresent, "1"),
+        ("vary", ArgPredicate::Equals("true".into()), "1..20"),
+    ])]
     seeds: BTreeSet<u64>,
     #[command(flatten)]
     vary: VaryOptions,

@@ -20,6 +20,7 @@ use super::project::Service;
 use super::relays::FILES_FOLDER;
 use super::stack::Stack;
 use crate::env::EnvError;
+use crate::env::docker::inspect_image;
 use crate::process::container::upload::upload;
 
 pub(super) struct Copies {
@@ -119,7 +120,7 @@ impl Copies {
 
 impl Subject {
     async fn runs_as_root(&self, docker: &Docker) -> io::Result<bool> {
-        let image = docker.inspect_image(&self.image).await.map_err(io::Error::other)?;
+        let image = inspect_image(docker, &self.image).await.map_err(io::Error::other)?;
         let user = self.user.clone().or_else(|| image.config?.user).unwrap_or_default();
         Ok(matches!(user.split(':').next(), Some("" | "0" | "root")))
     }

@@ -13,6 +13,7 @@ use super::stack::Stack;
 use crate::containers::engine::DockerEngine;
 use crate::containers::image::{find, find_or_pull, is_foreign, unique_tag};
 use crate::containers::run_tags;
+use crate::env::docker::inspect_image;
 use crate::env::{EnvError, round};
 use crate::evidence::secrets::redact_log;
 use crate::process::tool;
@@ -68,7 +69,7 @@ pub(crate) async fn obtain_for(
         }
         kept_name = obtained[&key].clone().map_err(failed)?;
     }
-    let inspected = engine.docker().inspect_image(&kept_name).await;
+    let inspected = inspect_image(engine.docker(), &kept_name).await;
     let image = inspected.map_err(|error| EnvError::new(&context, error))?;
     let config = image.config.unwrap_or_default();
     Ok(Image {
@@ -81,7 +82,7 @@ pub(crate) async fn obtain_for(
 async fn pull(engine: &DockerEngine, service: &Service, name: &str) -> Result<String, EnvError> {
     let platform = if_foreign(engine, service.platform.as_deref()).await;
     find_or_pull(engine, name, SOURCE, platform).await?;
-    let inspected = engine.docker().inspect_image(name).await;
+    let inspected = inspect_image(engine.docker(), name).await;
     let image = inspected.map_err(|error| EnvError::new("inspect", error))?;
     Ok(image.id.unwrap_or_else(|| name.to_owned()))
 }

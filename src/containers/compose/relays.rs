@@ -13,6 +13,7 @@ use super::mounts::bind;
 use super::owner::Owner;
 use crate::containers::engine::DockerEngine;
 use crate::env::EnvError;
+use crate::env::docker::inspect_image;
 use crate::env::run_lock::{Keep, RunLock, temp_folder_of};
 use crate::evidence::hashing::sha256_of;
 use crate::process::container::upload::{Entry, write_archive};
@@ -138,7 +139,7 @@ async fn import_image(docker: &Docker) -> io::Result<String> {
     let hash = sha256_of(relay::executable()?);
     let tag = &hash[..16];
     let name = format!("{REPOSITORY}:{tag}");
-    if docker.inspect_image(&name).await.is_err() {
+    if inspect_image(docker, &name).await.is_err() {
         let archive = write_archive(Entry::relay()?, Vec::<u8>::new()).await?;
         let options = CreateImageOptionsBuilder::new().from_src("-").repo(REPOSITORY).tag(tag);
         let body = body_full(archive.into());

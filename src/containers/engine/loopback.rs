@@ -73,7 +73,7 @@ impl DockerEngine {
         let started = self.docker.start_container(&id, None).await;
         let has_appeared = started.is_ok() && port_appears(port, FORWARDING_TIMEOUT).await;
         self.remove_container_or_warn(&id).await;
-        started.map(|()| has_appeared)
+        started.map(|_| has_appeared)
     }
 
     /// Fails if the container is running but its published port is not on this loopback.

@@ -48,10 +48,10 @@ impl ServerContainer {
         self.await_state("started", response, |state| state.running).await
     }
 
-    async fn await_state(
+    async fn await_state<T>(
         &self,
         state_name: &str,
-        response: Result<(), Error>,
+        response: Result<T, Error>,
         is_reached: impl Fn(&ContainerState) -> bool,
     ) -> Result<ContainerState, EnvError> {
         let goal = format!("the {} container to be {state_name}", self.spec.kind);

@@ -40,7 +40,7 @@ impl VolumeHolder {
         if started.is_err() {
             holder.release(engine).await;
         }
-        started.map(|()| holder)
+        started.map(|_| holder)
     }
 
     /// Removes the container. The data is lost as soon as the server is stopped too.

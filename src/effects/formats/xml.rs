@@ -6,7 +6,7 @@ use quick_xml::escape::unescape;
 use quick_xml::events::{BytesStart, Event};
 use serde_json::Value;
 
-use super::{group_by_name, to_text, without_bom};
+use super::{group_by_name, without_bom};
 
 /// Documents are read and split by recursion.
 const MAX_DEPTH: usize = 50;
@@ -30,7 +30,7 @@ pub(in crate::effects) fn parse_xml(text: &str) -> Option<Value> {
                 fields.push((ROOT_FIELD.to_owned(), Value::from(name_of(&root))));
                 document = Some(group_by_name(fields));
             }
-            Event::Text(space) if space.iter().all(u8::is_ascii_whitespace) => {}
+            Event::Text(space) if space.trim_ascii().is_empty() => {}
             Event::Decl(_) | Event::Comment(_) | Event::PI(_) | Event::DocType(_) => {}
             Event::Eof => return document,
             _ => return None,
@@ -52,10 +52,10 @@ fn read_element(
                 let child_fields = read_element(reader, &child, depth + 1)?;
                 fields.push((name_of(&child), element_value(child_fields)));
             }
-            Event::Text(content) => text.push_str(&to_text(&content)),
-            Event::CData(content) => text.push_str(&to_text(&content)),
+            Event::Text(content) => text.push_str(&content),
+            Event::CData(content) => text.push_str(&content),
             Event::GeneralRef(name) => {
-                let reference = format!("&{};", to_text(&name));
+                let reference = format!("&{};", &*name);
                 text.push_str(&unescape(&reference).ok()?);
             }
             Event::Comment(_) | Event::PI(_) => {}
@@ -74,9 +74,8 @@ fn attributes_of(start: &BytesStart<'_>) -> Option<Vec<(String, Value)>> {
     for attribute in start.attributes() {
         let attribute = attribute.ok()?;
         if attribute.key.as_namespace_binding().is_none() {
-            let name = to_text(attribute.key.local_name().into_inner());
-            let escaped = to_text(&attribute.value);
-            let value = unescape(&escaped).ok()?.into_owned();
+            let name = attribute.key.local_name().into_inner();
+            let value = unescape(&attribute.value).ok()?.into_owned();
             fields.push((format!("@{name}"), Value::from(value)));
         }
     }
@@ -91,5 +90,5 @@ fn element_value(fields: Vec<(String, Value)>) -> Value {
 }
 
 fn name_of(start: &BytesStart<'_>) -> String {
-    to_text(start.local_name().into_inner())
+    start.local_name().into_inner().to_owned()
 }

@@ -1,5 +1,5 @@
-//! Container queries that also work on Podman, whose containers pass through states that the
-//! Docker API lacks (`initialized`, `stopped`). bollard cannot decode a response with one.
+//! Container queries that also work on Podman, whose containers pass through a state that the
+//! Docker API lacks (`initialized`). bollard cannot decode a response with it.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -78,7 +78,8 @@ mod tests {
     #[tokio::test]
     async fn only_a_transitional_state_is_queried_again() {
         let exited = r#"{"Status":"exited"}"#;
-        assert_eq!(query([r#"{"Status":"stopped"}"#, exited]).await, (true, 2));
+        assert_eq!(query([r#"{"Status":"initialized"}"#, exited]).await, (true, 2));
+        assert_eq!(query([r#"{"Status":"stopped"}"#, exited]).await, (true, 1));
         assert_eq!(query([r#"{"Pid":"none"}"#, exited]).await, (false, 1));
     }
 }

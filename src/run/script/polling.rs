@@ -79,7 +79,7 @@ impl Session<'_> {
             BrokerKind::Pulsar => false,
         };
         if !has_rebalances {
-            return std::future::pending().await;
+            std::future::pending::<()>().await;
         }
         let arguments = Arguments::Receive { count: 1, timeout_ms: KEEP_ALIVE_POLL_MS };
         loop {

@@ -15,6 +15,7 @@ use super::{DatabaseSettings, PostgresService, settings};
 use crate::containers::engine::{DockerEngine, ServerContainer};
 use crate::containers::output;
 use crate::env::EnvError;
+use crate::env::docker::inspect_image;
 use crate::evidence::secrets::redact_log;
 use crate::process::container::upload::upload;
 
@@ -49,7 +50,7 @@ impl SeedContainer {
         labels: &BTreeMap<String, String>,
     ) -> Result<Self, EnvError> {
         let docker = engine.docker();
-        let config = docker.inspect_image(image).await.map_err(failed)?.config;
+        let config = inspect_image(docker, image).await.map_err(failed)?.config;
         let image_command = config.and_then(|config| config.cmd).unwrap_or_default();
         let no_test = Some(vec![String::from("NONE")]);
         let network_mode = Some(String::from("none"));
