@@ -50,10 +50,21 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - run: rustup update stable
       - uses: actions/setup-go@v6
         with:
-          go-version-file: fixtures/workers/go/go.mod
+          go-version-file: fixtures/services/go-outbox/go.mod
           cache: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       # Some parts install servers from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
       # debootstrap needs Debian's keys, which Ubuntu does not install.
@@ -71,6 +82,7 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - run: rustup update stable
       - run: sudo apt-get -q update && sudo apt-get -q install -y protobuf-compiler
       - id: build
         run: cargo build --locked --bins && echo "$PWD/target/debug" >>"$GITHUB_PATH"

@@ -24,6 +24,10 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - run: rustup update stable
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - run: sudo apt-get -q update && sudo apt-get -q install -y protobuf-compiler
       # The image gets these plugins from this machine.
       - run: docker compose version && docker buildx version
