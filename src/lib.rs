@@ -143,9 +143,3 @@ pub fn load<P: AsRef<std::path::Path>>(paths: &[P]) -> LoadedFiles {
 pub fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan, Vec<Problem>> {
     plan::build(loaded, request)
 }
-
-#[cfg(not(test))]
-mod compat;
-
-#[cfg(not(test))]
-pub use crate::compat::*;

@@ -471,9 +471,6 @@ pub fn kind_matches(kind: &str, name: &str) -> bool {
 /// Pulsar's `Ack`, and on Kafka every request that acknowledges records.
 pub(crate) const ACK: &str = "Ack";
 
-#[cfg(not(test))]
-pub use crate::compat::names::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -269,6 +269,3 @@ pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, EvidenceE
     erased::from_json(&SizeLimit::EVIDENCE.read_json_text(path)?)
         .map_err(|e| evidence_error(path, e))
 }
-
-#[cfg(not(test))]
-pub use crate::compat::saved::*;

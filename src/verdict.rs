@@ -429,6 +429,3 @@ pub struct Summary {
     pub controls: u64,
     pub controls_caught: u64,
 }
-
-#[cfg(not(test))]
-pub use crate::compat::verdict::*;

@@ -168,9 +168,6 @@ pub fn sleep_blocking(period: Duration) {
     std::thread::sleep(period);
 }
 
-#[cfg(not(test))]
-pub use crate::compat::wait::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

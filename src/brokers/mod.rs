@@ -250,6 +250,3 @@ async fn collect_log(
     broker.stream_log(names, topic, &mut |part: Vec<LogEntry>| log.extend(part)).await?;
     Ok(log)
 }
-
-#[cfg(not(test))]
-pub use crate::compat::brokers::*;

@@ -383,6 +383,3 @@ impl EventEvidence<'_> {
         EventAccount { publication: self.publication, effects, dispositions, fate }
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::checks::disposition::*;

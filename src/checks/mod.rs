@@ -447,6 +447,3 @@ impl AlwaysOn {
         self.rule().apply(history, scope).finding
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::checks::*;

@@ -280,6 +280,3 @@ pub(super) fn keep_longest(longest_ms: &mut Option<u64>, since_us: Option<u64>, 
     let elapsed_ms = since_us.map(|since_us| at_us.saturating_sub(since_us) / 1000);
     *longest_ms = elapsed_ms.max(*longest_ms);
 }
-
-#[cfg(not(test))]
-pub use crate::compat::checks::numbers::*;

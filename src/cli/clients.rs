@@ -66,6 +66,3 @@ impl ClientList {
         Ok(format_table(["client", "broker", "worker", "version", "other locked versions"], &rows))
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::cli::clients::*;

@@ -84,6 +84,3 @@ fn comparison_rows(run: &SavedRun, dir: &str) -> Vec<(String, String, Comparison
     };
     run.report.cells.iter().filter_map(to_row).collect()
 }
-
-#[cfg(not(test))]
-pub use crate::compat::cli::compare::*;

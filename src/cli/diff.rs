@@ -130,6 +130,3 @@ fn worse_code(first: u8, second: u8) -> u8 {
     let worst_first = [exit::INTERRUPTED, exit::USAGE, exit::FAILED, exit::INCONCLUSIVE];
     worst_first.into_iter().find(|code| [first, second].contains(code)).unwrap_or(exit::OK)
 }
-
-#[cfg(not(test))]
-pub use crate::compat::cli::diff::*;

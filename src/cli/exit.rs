@@ -15,6 +15,3 @@ pub const INTERRUPTED: u8 = 130;
 pub(super) fn at_least_inconclusive(code: u8) -> u8 {
     if code == OK { INCONCLUSIVE } else { code }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::cli::exit::*;

@@ -323,6 +323,3 @@ fn format_example(source: &SourceFile, range: Range<usize>) -> String {
     }
     example
 }
-
-#[cfg(not(test))]
-pub use crate::compat::cli::explain::*;

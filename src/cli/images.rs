@@ -170,6 +170,3 @@ fn server_keys(plan: &Plan) -> BTreeSet<ServerKey> {
     let servers = plan.units.iter().flat_map(crate::plan::Unit::used_servers);
     servers.flat_map(ServerKey::versions).collect()
 }
-
-#[cfg(not(test))]
-pub use crate::compat::cli::images::*;

@@ -291,9 +291,6 @@ fn create_file(path: &Path, text: &str) -> io::Result<()> {
     io::Write::write_all(&mut file, text.as_bytes())
 }
 
-#[cfg(not(test))]
-pub use crate::compat::cli::init::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -204,6 +204,3 @@ pub(super) fn format_table<const N: usize>(header: [&str; N], rows: &[[String; N
     }
     text
 }
-
-#[cfg(not(test))]
-pub use crate::compat::cli::list::*;

@@ -39,6 +39,3 @@ pub mod try_command;
 pub mod validate;
 pub mod verify;
 mod watch;
-
-#[cfg(not(test))]
-pub use crate::compat::cli::*;

@@ -111,6 +111,3 @@ pub(super) fn format_list(heading: &str, entries: &[String]) -> String {
     }
     lines.join("\n")
 }
-
-#[cfg(not(test))]
-pub use crate::compat::cli::output::*;

@@ -189,6 +189,3 @@ fn compare_documents(paths: &[PathBuf]) -> Result<String, String> {
     }
     Ok(comparison_table(&documents))
 }
-
-#[cfg(not(test))]
-pub use crate::compat::cli::report::*;

@@ -67,6 +67,3 @@ pub async fn run_plan(
         }
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::cli::run::*;

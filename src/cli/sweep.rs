@@ -73,6 +73,3 @@ pub async fn sweep(arguments: SweepArguments, command: Vec<String>) -> u8 {
         Err(error) => output::report_error(error),
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::cli::sweep::*;

@@ -298,6 +298,3 @@ fn escape_data(text: &str) -> String {
 fn escape_property(text: &str) -> String {
     escape_data(text).replace(':', "%3A").replace(',', "%2C")
 }
-
-#[cfg(not(test))]
-pub use crate::compat::cli::validate::*;

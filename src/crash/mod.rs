@@ -6,6 +6,3 @@ mod plans;
 
 pub use exchange::{ResponseFrame, RoundTrip, recorded_round_trips};
 pub use plans::{SweepMode, SweepTarget, plan_crash_points, plan_recording};
-
-#[cfg(not(test))]
-pub use crate::compat::crash::*;

@@ -103,6 +103,3 @@ pub(crate) fn peak_memory_kib(folder: &Path) -> Option<u64> {
     let value = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
     value.split_whitespace().next()?.parse().ok()
 }
-
-#[cfg(not(test))]
-pub use crate::compat::env::health::*;

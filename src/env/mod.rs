@@ -55,6 +55,3 @@ pub struct TrafficCounters {
     /// Bytes forwarded at a throttled rate, in both directions.
     pub slowed: u64,
 }
-
-#[cfg(not(test))]
-pub use crate::compat::env::*;

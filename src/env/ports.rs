@@ -76,9 +76,6 @@ impl PortAllocator {
     }
 }
 
-#[cfg(not(test))]
-pub use crate::compat::env::ports::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -204,9 +204,6 @@ pub fn state_folder() -> PathBuf {
     xdg_folder("XDG_STATE_HOME", ".local/state").unwrap_or_else(in_temp)
 }
 
-#[cfg(not(test))]
-pub use crate::compat::env::run_lock::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

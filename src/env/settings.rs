@@ -159,9 +159,6 @@ fn parse_port(text: &str) -> Option<u16> {
     text.parse::<u16>().ok().filter(|port| *port > 0)
 }
 
-#[cfg(not(test))]
-pub use crate::compat::env::settings::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -72,9 +72,6 @@ impl Cursor {
     }
 }
 
-#[cfg(not(test))]
-pub use crate::compat::evidence::cursor::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -478,6 +478,3 @@ pub enum SettleStep {
     /// Read the final state of the database and the broker.
     FinalReads,
 }
-
-#[cfg(not(test))]
-pub use crate::compat::evidence::event::*;

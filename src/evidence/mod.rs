@@ -23,6 +23,3 @@ pub use recorder::Recorder;
 pub(crate) fn setting_key(name: &str, topic: crate::names::TopicRole) -> String {
     format!("{name} of the {topic} topic")
 }
-
-#[cfg(not(test))]
-pub use crate::compat::evidence::*;

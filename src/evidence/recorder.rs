@@ -125,9 +125,6 @@ fn write_record(writer: &mut BufWriter<FileWriter>, record: &Record) -> std::io:
     if event_of(record).is_none() { writer.flush() } else { Ok(()) }
 }
 
-#[cfg(not(test))]
-pub use crate::compat::evidence::recorder::*;
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]

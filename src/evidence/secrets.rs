@@ -230,9 +230,6 @@ fn replace_strings(value: &mut Value, name: &str, replace: &impl Fn(&str, &str) 
     }
 }
 
-#[cfg(not(test))]
-pub use crate::compat::evidence::secrets::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -94,9 +94,6 @@ impl CutSpec {
     }
 }
 
-#[cfg(not(test))]
-pub use crate::compat::faults::cut::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

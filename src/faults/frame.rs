@@ -113,9 +113,6 @@ async fn wait_for_reports(injection: Injection<'_>, process: &Process, events: &
     let _ = reported.await;
 }
 
-#[cfg(not(test))]
-pub use crate::compat::faults::frame::*;
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;

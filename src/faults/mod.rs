@@ -137,6 +137,3 @@ impl FaultSpec {
         }
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::faults::*;

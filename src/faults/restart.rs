@@ -161,9 +161,6 @@ async fn record_followers(injection: Injection<'_>) -> Result<(), EnvError> {
     Ok(())
 }
 
-#[cfg(not(test))]
-pub use crate::compat::faults::restart::*;
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;

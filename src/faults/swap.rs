@@ -144,9 +144,6 @@ impl SwapSpec {
     }
 }
 
-#[cfg(not(test))]
-pub use crate::compat::faults::swap::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

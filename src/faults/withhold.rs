@@ -58,6 +58,3 @@ impl WithholdSpec {
 fn failed(error: BrokerError) -> EnvError {
     EnvError::new("withhold", error)
 }
-
-#[cfg(not(test))]
-pub use crate::compat::faults::withhold::*;

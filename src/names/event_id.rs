@@ -55,9 +55,6 @@ fn integer_ordinal(value: u32) -> Option<u32> {
     unscoped.or_else(|| super::id_scope::scoped_integer_ordinal(value))
 }
 
-#[cfg(not(test))]
-pub use crate::compat::names::event_id::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -461,6 +461,3 @@ impl LeaseKind {
         *self == Self::Shared
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::plan::*;

@@ -353,6 +353,3 @@ fn table_with_rows(reports: &[Conformance], extra_rows: Vec<(String, Vec<String>
     }
     page
 }
-
-#[cfg(not(test))]
-pub use crate::compat::reports::conformance::*;

@@ -341,6 +341,3 @@ fn control_part(control: &ControlReport) -> ControlPart {
 fn wait_part((reason, ms): &(String, u64)) -> WaitPart {
     WaitPart { what: reason.clone(), ms: *ms }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::reports::json::*;

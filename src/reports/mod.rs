@@ -152,6 +152,3 @@ fn write_and_sync(path: &Path, text: &str) -> io::Result<()> {
     file.write_all(text.as_bytes())?;
     file.sync_all()
 }
-
-#[cfg(not(test))]
-pub use crate::compat::reports::*;

@@ -385,6 +385,3 @@ fn worker_runs(
     }
     runs
 }
-
-#[cfg(not(test))]
-pub use crate::compat::run::execute::*;

@@ -46,6 +46,3 @@ pub mod workload;
 /// Receives progress events for display.
 pub type ProgressSender =
     tokio::sync::mpsc::UnboundedSender<crate::reports::progress::ProgressEvent>;
-
-#[cfg(not(test))]
-pub use crate::compat::run::*;

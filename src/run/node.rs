@@ -443,6 +443,3 @@ fn start_proxy(
         None => listener.start(spec.kind, server_port),
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::run::node::*;

@@ -483,6 +483,3 @@ pub(super) fn broker_kind(kind: ServerKind) -> Option<BrokerKind> {
         ServerKind::Postgres => None,
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::run::servers::*;

@@ -436,6 +436,3 @@ pub(super) fn fill_with_time(
     }
     template::fill(template, &all_values)
 }
-
-#[cfg(not(test))]
-pub use crate::compat::run::workload::*;

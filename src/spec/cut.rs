@@ -101,6 +101,3 @@ pub struct Bandwidth {
     #[schemars(range(min = 1))]
     pub piece_bytes: u32,
 }
-
-#[cfg(not(test))]
-pub use crate::compat::spec::cut::*;

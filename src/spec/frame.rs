@@ -285,6 +285,3 @@ impl FrameSpec {
         }
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::spec::frame::*;

@@ -316,9 +316,6 @@ pub enum EventRef {
     Arrival(#[schemars(range(min = 1))] u32),
 }
 
-#[cfg(not(test))]
-pub use crate::compat::spec::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

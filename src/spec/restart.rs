@@ -71,6 +71,3 @@ pub enum ShutdownMode {
     /// Pause with all connections left open.
     Paused,
 }
-
-#[cfg(not(test))]
-pub use crate::compat::spec::restart::*;

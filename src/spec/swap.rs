@@ -130,6 +130,3 @@ impl ServerUpgradePath {
         })
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::spec::swap::*;

@@ -45,6 +45,3 @@ pub enum WithheldResource {
     /// client's initial position or `auto.offset.reset`.
     Subscription,
 }
-
-#[cfg(not(test))]
-pub use crate::compat::spec::withhold::*;

@@ -119,6 +119,3 @@ fn hash_texts<'a>(files: impl Iterator<Item = [&'a String; 2]>) -> String {
 pub fn scenario_id(suite: &SuiteFile, scenario: &Scenario) -> String {
     format!("{}/{}", suite.property.value, scenario.id.value)
 }
-
-#[cfg(not(test))]
-pub use crate::compat::suite::*;

@@ -33,6 +33,3 @@ pub fn shell_quote(argument: &str) -> String {
 pub(crate) fn shell_line(command: &[String]) -> String {
     command.iter().map(|argument| shell_quote(argument)).collect::<Vec<_>>().join(" ")
 }
-
-#[cfg(not(test))]
-pub use crate::compat::verdict::command::*;

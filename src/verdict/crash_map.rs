@@ -149,6 +149,3 @@ pub(super) fn has_redelivery(history: &History) -> bool {
 pub(super) fn has_redelivery_to_service(history: &History) -> bool {
     count_proxied_deliveries(history).values().any(|deliveries| *deliveries > 1)
 }
-
-#[cfg(not(test))]
-pub use crate::compat::verdict::crash_map::*;

@@ -404,6 +404,3 @@ impl ConnectionParser {
         parsed.unwrap_or_else(|| ParsedFrame::of_kind(UNKNOWN_KIND))
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::wire::*;

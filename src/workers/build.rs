@@ -233,6 +233,3 @@ fn hash_files(paths: &[String], folder: &Path) -> std::io::Result<String> {
     let paths: Vec<PathBuf> = paths.iter().map(|path| folder.join(path)).collect();
     content_hash::hash_paths(&paths, folder)
 }
-
-#[cfg(not(test))]
-pub use crate::compat::workers::build::*;

@@ -131,9 +131,6 @@ pub fn root() -> PathBuf {
     checkout::cache_folder()
 }
 
-#[cfg(not(test))]
-pub use crate::compat::workers::cache::*;
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]

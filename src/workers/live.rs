@@ -436,8 +436,5 @@ fn shorten(line: &str) -> String {
     format!("{head} … {end}")
 }
 
-#[cfg(not(test))]
-pub use crate::compat::workers::live::*;
-
 #[cfg(test)]
 mod tests;

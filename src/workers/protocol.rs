@@ -325,9 +325,6 @@ fn without_unknown_offset(mut message: FromWorker) -> FromWorker {
     message
 }
 
-#[cfg(not(test))]
-pub use crate::compat::workers::protocol::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -355,6 +355,3 @@ fn changed_metrics(old: &Cell, new: &Cell, budgets: &Budgets) -> Vec<MetricChang
     }
     metrics
 }
-
-#[cfg(not(test))]
-pub use crate::compat::reports::diff::*;

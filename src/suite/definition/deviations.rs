@@ -164,6 +164,3 @@ fn subject(client: Option<&str>, server: Option<ServerKind>) -> Option<PinSubjec
         _ => None,
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::suite::definition::deviations::*;

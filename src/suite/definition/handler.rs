@@ -206,9 +206,6 @@ pub fn rules_matching_event<'a>(
     rules.iter().filter(move |rule| rule.of.matches(ordinal, workload))
 }
 
-#[cfg(not(test))]
-pub use crate::compat::suite::definition::handler::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -382,6 +382,3 @@ fn validate_capabilities(
         }
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::suite::definition::manifest::*;

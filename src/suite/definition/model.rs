@@ -491,6 +491,3 @@ pub struct Limits {
     #[schemars(range(min = 1, max = 1_000_000_000))]
     pub deliveries: u64,
 }
-
-#[cfg(not(test))]
-pub use crate::compat::suite::definition::model::*;

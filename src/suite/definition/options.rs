@@ -147,9 +147,6 @@ pub fn find_worker_option(name: &str) -> Option<(AllowedValues, &'static [Role])
     Some((AllowedValues::new(values), roles))
 }
 
-#[cfg(not(test))]
-pub use crate::compat::suite::definition::options::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

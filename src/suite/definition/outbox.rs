@@ -25,6 +25,3 @@ pub fn outbox_owner<'a>(
         (Role::Consumer | Role::Producer | Role::Redriver | Role::Reconciler, _) => None,
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::suite::definition::outbox::*;

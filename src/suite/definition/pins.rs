@@ -281,9 +281,6 @@ pub(in crate::suite) fn validate_profile(
     }
 }
 
-#[cfg(not(test))]
-pub use crate::compat::suite::definition::pins::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

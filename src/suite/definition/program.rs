@@ -402,9 +402,6 @@ pub fn fill_placeholders(template: &str, values: &[(&str, &str)]) -> String {
     output + rest
 }
 
-#[cfg(not(test))]
-pub use crate::compat::suite::definition::program::*;
-
 #[cfg(test)]
 mod tests {
     use super::fill_placeholders;

@@ -255,6 +255,3 @@ pub fn is_url(text: &str) -> bool {
     let after_scheme = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
     after_scheme.is_some_and(|rest| !rest.is_empty() && !text.contains(char::is_whitespace))
 }
-
-#[cfg(not(test))]
-pub use crate::compat::suite::definition::vocabulary::*;

@@ -178,6 +178,3 @@ pub enum RepeatPayload {
     /// The same id with a different amount: a conflict.
     Other,
 }
-
-#[cfg(not(test))]
-pub use crate::compat::suite::definition::workload::*;

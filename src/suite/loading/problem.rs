@@ -327,9 +327,6 @@ pub fn suggest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
     Some(format!("expected one of: {}{ellipsis}", listed.join(", ")))
 }
 
-#[cfg(not(test))]
-pub use crate::compat::suite::loading::problem::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -443,9 +443,6 @@ impl<'de> Visitor<'de> for ShapeVisitor {
     }
 }
 
-#[cfg(not(test))]
-pub use crate::compat::suite::loading::source::*;
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]

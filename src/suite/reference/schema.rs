@@ -316,6 +316,3 @@ impl<K: JsonSchema, V: JsonSchema> JsonSchema for Keyed<K, V> {
         })
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::suite::reference::schema::*;

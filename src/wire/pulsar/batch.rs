@@ -59,9 +59,6 @@ pub(crate) fn decode_key(key: String, is_base64: bool) -> String {
     decoded.unwrap_or(key)
 }
 
-#[cfg(not(test))]
-pub use crate::compat::wire::pulsar::batch::*;
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]

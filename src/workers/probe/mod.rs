@@ -244,6 +244,3 @@ fn hello_violation(first: &FromWorker, manifest: &WorkerManifest) -> Option<Stri
 
 #[cfg(test)]
 mod tests;
-
-#[cfg(not(test))]
-pub use crate::compat::workers::probe::*;

@@ -29,7 +29,6 @@ pub const LAYERS: &[&str] = &[
     "run",
     "drivers",
     "cli",
-    "compat",
     "lib",
     "main",
 ];

@@ -28,10 +28,6 @@ pub fn violations(sources: &[SourceFile]) -> Violations {
             let Some(path) = path.strip_prefix("crate::") else { continue };
             let target = path.split_once("::").map_or(path, |(first, _)| first);
             let location = source.location(*line);
-            if target == "compat" {
-                // Only a re-export can name it, because unit tests build the library without it.
-                continue;
-            }
             if rank(target).is_some() {
                 graph.entry(module).or_default().entry(target).or_insert(location);
             } else if module != "lib" {
