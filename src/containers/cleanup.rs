@@ -70,6 +70,7 @@ pub async fn remove_dead_runs(
 /// Cleans up after one dead run, except for what `--keep` protects. Returns whether it succeeded.
 pub(crate) async fn remove_killed_run(run: &str) -> bool {
     kill_orphans(Some(run));
+    tree::kill_run(run);
     remove_if_dead(&lock_path(run));
     let Ok(engine) = DockerEngine::connect().await else { return false };
     let label = format!("{LABEL_RUN}={run}");

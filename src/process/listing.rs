@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use super::tag::{tag_of, tag_of_group};
+use super::tag::{tag_in_limit, tag_of};
 
 /// A worker gets the variable when it loads its program, just after it was forked. Its descendants
 /// have it from their start.
@@ -34,7 +34,7 @@ pub(super) fn tagged_processes() -> Vec<(u32, String)> {
         let earlier = known().get(&identity).copied();
         let now = Instant::now();
         let (tag, state) = match earlier {
-            Some(Untagged::ForGood) => (tag_of_group(pid), None),
+            Some(Untagged::ForGood) => (tag_in_limit(pid), None),
             Some(Untagged::Since(first)) => {
                 (tag_of(pid), (now > first + UNTAGGED_AFTER).then_some(Untagged::ForGood))
             }

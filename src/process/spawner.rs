@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 
 use super::container::processes::{Container, Registration};
 use super::container::{self, ContainerTemplate};
-use super::tag::TAG_VARIABLE;
+use super::tag::{TAG_VARIABLE, TagNumber};
 use crate::env::{EnvError, run_lock};
 use crate::evidence::event::Exit;
 
@@ -59,6 +59,7 @@ pub struct Spawner {
 #[derive(Debug)]
 struct SpawnRequest {
     program: ProcessSpec,
+    tag_number: Option<TagNumber>,
     reply: oneshot::Sender<io::Result<SpawnedProcess>>,
 }
 
@@ -118,8 +119,8 @@ impl Spawner {
         thread::Builder::new()
             .name(String::from("spawner"))
             .spawn(move || {
-                for request in receiver {
-                    let _ = request.reply.send(spawn_on_host(&request.program, file_limit));
+                for SpawnRequest { program, tag_number, reply } in receiver {
+                    let _ = reply.send(spawn_on_host(&program, file_limit, tag_number));
                 }
             })
             .map_err(|e| EnvError::new("cannot start the spawner thread", e))?;
@@ -148,8 +149,10 @@ impl Spawner {
 
     /// Starts the program in a container if it has an image, or else in a new process group.
     pub async fn spawn(&self, program: ProcessSpec) -> Result<SpawnedProcess, EnvError> {
+        let run = self.labels.get(run_lock::LABEL_RUN).map_or("", String::as_str);
+        let tag = program.env.get(TAG_VARIABLE);
+        let tag_number = tag.map(|tag| TagNumber::issue(run, tag));
         if let Some(image) = &program.image {
-            let tag = program.env.get(TAG_VARIABLE);
             let template = tag.and_then(|tag| self.templates().remove(tag));
             return Box::pin(container::spawn(&program, image, &self.labels, template)).await;
         }
@@ -159,7 +162,8 @@ impl Spawner {
         let context = format!("cannot start {executable}");
         let thread_stopped = || EnvError::new(&context, "the spawner thread has stopped");
         let (reply, response) = oneshot::channel();
-        self.requests.send(SpawnRequest { program, reply }).map_err(|_| thread_stopped())?;
+        let request = SpawnRequest { program, tag_number, reply };
+        self.requests.send(request).map_err(|_| thread_stopped())?;
         let spawned = response.await.map_err(|_| thread_stopped())?;
         spawned.map_err(|e| EnvError::new(&context, e))
     }
@@ -198,7 +202,11 @@ fn raise_open_file_limit() -> Rlimit {
     })
 }
 
-fn spawn_on_host(program: &ProcessSpec, file_limit: Rlimit) -> io::Result<SpawnedProcess> {
+fn spawn_on_host(
+    program: &ProcessSpec,
+    file_limit: Rlimit,
+    tag_number: Option<TagNumber>,
+) -> io::Result<SpawnedProcess> {
     let (executable, arguments) = program
         .command
         .split_first()
@@ -212,7 +220,7 @@ fn spawn_on_host(program: &ProcessSpec, file_limit: Rlimit) -> io::Result<Spawne
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .process_group(0);
-    set_up_child(&mut command, file_limit);
+    set_up_child(&mut command, file_limit, tag_number);
     let mut child = command.spawn()?;
     let pid = Pid::from_child(&child);
     let pipes = (child.stdin.take(), child.stdout.take(), child.stderr.take());
@@ -229,9 +237,9 @@ fn spawn_on_host(program: &ProcessSpec, file_limit: Rlimit) -> io::Result<Spawne
     })
 }
 
-/// Makes the kernel kill the child when the runner exits, and sets the child's limit of open files.
+/// Makes the kernel kill the child when the runner exits, and sets the child's limits.
 #[expect(unsafe_code, reason = "pre_exec has no safe form; the closure only makes system calls")]
-fn set_up_child(command: &mut Command, file_limit: Rlimit) {
+fn set_up_child(command: &mut Command, file_limit: Rlimit, tag_number: Option<TagNumber>) {
     let runner_pid = std::process::id();
     let before_exec = move || {
         nix::sys::prctl::set_pdeathsig(nix::sys::signal::Signal::SIGKILL)?;
@@ -240,6 +248,10 @@ fn set_up_child(command: &mut Command, file_limit: Rlimit) {
             return Err(io::Error::other("the runner has exited"));
         }
         setrlimit(Resource::Nofile, file_limit)?;
+        if let Some(TagNumber(number)) = tag_number {
+            // Under a hard limit, the tag is only in the environment.
+            let _ = setrlimit(Resource::Locks, Rlimit { current: Some(number), maximum: None });
+        }
         Ok(())
     };
     // SAFETY: between fork and exec only async-signal-safe system calls (prctl, getppid,
@@ -318,6 +330,7 @@ impl SignalHandle {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::process::tree;
 
     fn shell(script: &str) -> ProcessSpec {
         ProcessSpec {
@@ -352,6 +365,27 @@ mod tests {
         let program = shell(&format!("test ! -e /proc/self/fd/{fd}"));
         let started = spawner.spawn(program).await.expect("started");
         assert_eq!(started.process.wait().await.expect("reaped"), Exit::Code(0));
+    }
+
+    #[tokio::test]
+    async fn a_child_keeps_its_tag_without_its_environment_and_session() {
+        let run = format!("detached-{}", std::process::id());
+        let labels = BTreeMap::from([(run_lock::LABEL_RUN.to_owned(), run.clone())]);
+        let spawner = Spawner::start().expect("a spawner").with_labels(labels);
+        let kills: [&dyn Fn(); 2] = [&|| _ = tree::kill(&run), &|| tree::kill_run(&run)];
+        for kill in kills {
+            let mut program = shell("env -i setsid sh -c 'echo; exec /bin/sleep 1000' &");
+            program.env.insert(TAG_VARIABLE.to_owned(), run.clone());
+            let mut started = spawner.spawn(program).await.expect("started");
+            started.stdout.read_exact(&mut [0]).expect("a line");
+            started.process.wait().await.expect("reaped");
+            assert_eq!(tree::members(&run).len(), 1);
+            kill();
+            assert_eq!(started.stdout.read(&mut [0]).expect("the end of its output"), 0);
+            while !tree::members(&run).is_empty() {
+                thread::yield_now();
+            }
+        }
     }
 
     #[tokio::test]

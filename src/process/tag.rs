@@ -1,14 +1,18 @@
 //! Finds the worker or build tool that a process belongs to by its tag, an inherited environment
-//! variable. A process that has cleared its environment, or overwritten it with a new title, is
-//! identified by its process group.
+//! variable.
+//!
+//! A process can clear its environment and leave its session. A worker's tag therefore also has a
+//! number, which it inherits as its limit on file locks. Linux has ignored that limit since 2.4.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::CStr;
 use std::fs;
 use std::time::{Duration, Instant};
 
-use nix::unistd::{Pid, getpgid};
+use nix::libc;
 use parking_lot::Mutex;
+
+use crate::evidence::hashing::sha256_of;
 
 /// The environment variable that holds the tag.
 pub const TAG_VARIABLE: &str = "ACKPROOF_WORKER";
@@ -17,40 +21,72 @@ const EXEC_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Positions in `/proc/PID/stat`, counted from the field after the program name.
 const STATE: usize = 0;
-const START_TIME: usize = 19;
 const MEMORY_SIZE: usize = 20;
 const CODE_START: usize = 23;
 
-/// The process groups of workers, by id.
-static GROUPS: Mutex<BTreeMap<u32, Group>> = Mutex::new(BTreeMap::new());
+/// The tags that this runner has given to workers, by their number.
+static ISSUED: Mutex<BTreeMap<TagNumber, String>> = Mutex::new(BTreeMap::new());
+static WORKER_PIDS: Mutex<BTreeSet<u32>> = Mutex::new(BTreeSet::new());
 
-#[derive(Clone)]
-struct Group {
-    tag: String,
-    leader_start_time: Option<String>,
-}
+/// Its upper half identifies the run, so that the reaper can recognise it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct TagNumber(pub(super) u64);
 
-/// Gives a tag to the members of a process group until this guard is dropped.
-#[derive(Debug)]
-pub(crate) struct TaggedGroup(u32);
+impl TagNumber {
+    /// A new number for a tag of this run.
+    pub(super) fn issue(run: &str, tag: &str) -> Self {
+        let mut issued = ISSUED.lock();
+        let number = Self(run_number(run) << 32 | issued.len() as u64);
+        issued.insert(number, tag.to_owned());
+        number
+    }
 
-impl TaggedGroup {
-    pub(crate) fn new(leader: u32, tag: &str) -> Self {
-        let leader_start_time = stat_field(leader, START_TIME);
-        GROUPS.lock().insert(leader, Group { tag: tag.to_owned(), leader_start_time });
-        Self(leader)
+    #[expect(unsafe_code, reason = "no crate can read another process's limit without setting it")]
+    pub(super) fn of(pid: u32) -> Option<Self> {
+        let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+        let pid = pid.cast_signed();
+        // SAFETY: no new limit is given, and the present one is written to a valid place.
+        let result =
+            unsafe { libc::prlimit(pid, libc::RLIMIT_LOCKS, std::ptr::null(), &raw mut limit) };
+        (result == 0).then_some(Self(limit.rlim_cur))
+    }
+
+    pub(super) fn is_of_run(self, run: &str) -> bool {
+        self.0 >> 32 == run_number(run)
     }
 }
 
-impl Drop for TaggedGroup {
+/// It is neither zero nor all ones, as the upper half of a real limit would be.
+fn run_number(run: &str) -> u64 {
+    let digits = format!("1{}", &sha256_of(run.as_bytes())[..7]);
+    u64::from_str_radix(&digits, 16).unwrap_or_default()
+}
+
+/// Whether a worker of this runner has the tag, as opposed to one of another runner.
+pub(super) fn is_issued(tag: &str) -> bool {
+    ISSUED.lock().values().rev().any(|issued| issued == tag)
+}
+
+/// Lists a worker's main process until this guard is dropped.
+#[derive(Debug)]
+pub(crate) struct WorkerPid(u32);
+
+impl WorkerPid {
+    pub(crate) fn new(pid: u32) -> Self {
+        WORKER_PIDS.lock().insert(pid);
+        Self(pid)
+    }
+}
+
+impl Drop for WorkerPid {
     fn drop(&mut self) {
-        GROUPS.lock().remove(&self.0);
+        WORKER_PIDS.lock().remove(&self.0);
     }
 }
 
 /// The ids of the workers that this runner has started. Some may have exited.
 pub(super) fn worker_pids() -> Vec<u32> {
-    GROUPS.lock().keys().copied().collect()
+    WORKER_PIDS.lock().iter().copied().collect()
 }
 
 /// The tag of a live process.
@@ -59,16 +95,14 @@ pub fn tag_of(pid: u32) -> Option<String> {
     if let Some(member) = super::container::processes::member(pid) {
         return Some(member.container.tag.clone());
     }
-    tag_in_environment(pid).or_else(|| tag_of_group(pid))
+    tag_in_limit(pid).or_else(|| tag_in_environment(pid))
 }
 
-pub(super) fn tag_of_group(pid: u32) -> Option<String> {
-    let leader = getpgid(Some(Pid::from_raw(pid.cast_signed()))).ok()?.as_raw().cast_unsigned();
-    let group = GROUPS.lock().get(&leader)?.clone();
-    let start_time = stat_field(leader, START_TIME);
-    let is_id_reused = start_time.is_some() && start_time != group.leader_start_time;
+pub(super) fn tag_in_limit(pid: u32) -> Option<String> {
+    let number = TagNumber::of(pid)?;
+    let tag = ISSUED.lock().get(&number)?.clone();
     let is_dead = matches!(stat_field(pid, STATE)?.as_str(), "Z" | "X");
-    (!is_id_reused && !is_dead).then_some(group.tag)
+    (!is_dead).then_some(tag)
 }
 
 fn tag_in_environment(pid: u32) -> Option<String> {
@@ -124,30 +158,9 @@ pub(super) fn numbered_entries(folder: impl AsRef<std::path::Path>) -> Vec<u32> 
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::process::CommandExt;
     use std::process::Command;
 
     use super::*;
-
-    #[test]
-    fn a_process_without_the_variable_has_the_tag_of_its_group() {
-        let sleep_in = |group| {
-            let mut command = Command::new("/bin/sleep");
-            command.arg("60").env_clear().process_group(group).spawn().expect("sleep")
-        };
-        let mut leader = sleep_in(0);
-        let mut member = sleep_in(leader.id().cast_signed());
-        let mut stranger = sleep_in(0);
-        let group = TaggedGroup::new(leader.id(), "worker");
-        leader.kill().and_then(|()| leader.wait()).expect("ended");
-        let tags = [leader.id(), member.id(), stranger.id()].map(tag_of);
-        drop(group);
-        let afterwards = tag_of(member.id());
-        member.kill().and_then(|()| member.wait()).expect("ended");
-        stranger.kill().and_then(|()| stranger.wait()).expect("ended");
-        assert_eq!(tags, [None, Some(String::from("worker")), None]);
-        assert_eq!(afterwards, None);
-    }
 
     /// `spawn` returns before the kernel has finished loading the program.
     #[test]

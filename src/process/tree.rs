@@ -8,13 +8,12 @@ use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use super::container::processes::{self, folder_of, state_in};
 use super::listing::tagged_processes;
 pub use super::tag::TAG_VARIABLE;
-use super::tag::{all_pids, tag_of};
+use super::tag::{TagNumber, all_pids, tag_of};
 
 /// A tree that still grows after this many rounds is left to the next clean-up.
 const MAX_KILL_ROUNDS: u32 = 200;
 
-/// The ids of the live processes with this tag. A process that has both cleared its environment and
-/// left its process group is not found.
+/// The ids of the live processes with this tag.
 pub fn members(tag: &str) -> Vec<u32> {
     if let Some(container) = processes::with_tag(tag) {
         return container.members();
@@ -47,6 +46,14 @@ pub fn kill(tag: &str) -> usize {
         std::thread::yield_now();
     }
     total_sent
+}
+
+/// Sends SIGKILL to the workers of a run that has ended, also to those without their variable.
+pub(crate) fn kill_run(run: &str) {
+    let is_of_run = |pid| TagNumber::of(pid).is_some_and(|number| number.is_of_run(run));
+    for pid in all_pids().into_iter().filter(|pid| is_of_run(*pid)) {
+        signal_if(pid, Signal::KILL, is_of_run);
+    }
 }
 
 /// Sends SIGTERM to every process with this tag.
@@ -85,20 +92,15 @@ pub(crate) fn signal_all(tag: &str, signal: Signal) -> usize {
     if let Some(container) = processes::with_tag(tag) {
         return container.signal_all(signal.as_raw());
     }
-    let mut sent = 0;
-    for pid in members(tag) {
-        let Some(valid_pid) = Pid::from_raw(pid.cast_signed()) else { continue };
-        let Ok(pidfd) = pidfd_open(valid_pid, PidfdFlags::empty()) else { continue };
-        // Another process may have reused the pid before the pidfd was opened.
-        if has_tag(pid, tag) && pidfd_send_signal(&pidfd, signal).is_ok() {
-            sent += 1;
-        }
-    }
-    sent
+    let has_tag = |pid| tag_of(pid).as_deref() == Some(tag);
+    members(tag).into_iter().filter(|pid| signal_if(*pid, signal, has_tag)).count()
 }
 
-fn has_tag(pid: u32, tag: &str) -> bool {
-    tag_of(pid).as_deref() == Some(tag)
+/// Checks the condition once it holds the process, because another may have reused the pid.
+fn signal_if(pid: u32, signal: Signal, condition: impl Fn(u32) -> bool) -> bool {
+    let Some(valid_pid) = Pid::from_raw(pid.cast_signed()) else { return false };
+    let Ok(pidfd) = pidfd_open(valid_pid, PidfdFlags::empty()) else { return false };
+    condition(pid) && pidfd_send_signal(&pidfd, signal).is_ok()
 }
 
 #[cfg(test)]

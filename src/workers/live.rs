@@ -31,7 +31,7 @@ use crate::evidence::secrets::redact_log;
 use crate::process::container::processes;
 use crate::process::sockets::SocketOwner;
 use crate::process::spawner::{ProcessSpec, SignalHandle, Spawner};
-use crate::process::tag::TaggedGroup;
+use crate::process::tag::WorkerPid;
 use crate::process::{jvm, tree};
 
 /// How long to wait for the end of a worker's output after it has exited.
@@ -82,7 +82,7 @@ pub struct LiveWorker {
     peak_memory_kib: OnceLock<u64>,
     /// Identifies the process tree. Descendants inherit it in an environment variable.
     tag: String,
-    _group: TaggedGroup,
+    _listed: WorkerPid,
     /// Lines for the thread that writes to stdin. `None` once the input is closed.
     stdin: Option<std::sync::mpsc::Sender<String>>,
     tail: Arc<LogTail>,
@@ -120,7 +120,7 @@ impl LiveWorker {
         program.env.insert(tree::TAG_VARIABLE.to_owned(), tag.clone());
         let started = spawner.spawn(program).await?;
         let pid = started.process.pid();
-        let _group = TaggedGroup::new(pid, &tag);
+        let _listed = WorkerPid::new(pid);
         let signals = started.process.signal_handle().map_err(error)?;
         let container_stop_signal = processes::stop_signal(&tag).filter(|_| limit.is_none());
         on_started(pid);
@@ -161,7 +161,7 @@ impl LiveWorker {
             container_stop_signal,
             peak_memory_kib: OnceLock::new(),
             tag,
-            _group,
+            _listed,
             stdin: Some(stdin),
             tail,
             log_times,

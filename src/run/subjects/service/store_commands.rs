@@ -16,7 +16,6 @@ use crate::evidence::event::{Exit, Process};
 use crate::evidence::secrets::redact_log;
 use crate::names::Cause;
 use crate::process::spawner::{ProcessSpec, SpawnedProcess, Spawner};
-use crate::process::tag::TaggedGroup;
 use crate::process::tree::{KillTreeOnDrop, TAG_VARIABLE};
 use crate::run::context::{UnitContext, abort};
 use crate::run::log_lines::last_lines;
@@ -104,7 +103,6 @@ async fn run_to_end(
             return Err(CommandError::Unusable(format!("cannot start: {}", error.detail)));
         }
     };
-    let _group = TaggedGroup::new(process.pid(), &tag);
     let _guard = KillTreeOnDrop(tag);
     drop(stdin);
     let ending = async { tokio::try_join!(process.wait(), read_pipe(stdout), read_pipe(stderr)) };
