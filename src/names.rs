@@ -2,6 +2,7 @@
 //! suites, histories and reports spell them alike. This lowest layer does no I/O.
 
 pub(crate) mod action;
+pub(crate) mod address;
 pub(crate) mod client_setting;
 pub(crate) mod encoding;
 pub mod event_id;

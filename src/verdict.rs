@@ -39,6 +39,7 @@ mod pending_publishes;
 mod questions;
 pub(crate) mod races;
 mod receipts;
+pub(crate) mod refusals;
 pub(crate) mod repeats;
 pub(crate) mod run_report;
 pub(crate) mod script;

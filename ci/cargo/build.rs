@@ -16,6 +16,7 @@ mod listing;
 
 const WORKER_SOURCES: &str = "fixtures/workers/rust/src";
 const RELAY_SOURCE: &str = "src/process/relay/program.rs";
+const RELAY_MODULE: &str = "src/process/network/seccomp.rs";
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=ci/cargo/build.rs");
@@ -49,6 +50,7 @@ fn main() -> io::Result<()> {
 /// Without a static C library it leaves an empty file, because only containers need the relay.
 fn compile_relay(executable: &Path) -> io::Result<()> {
     println!("cargo::rerun-if-changed={RELAY_SOURCE}");
+    println!("cargo::rerun-if-changed={RELAY_MODULE}");
     let mut rustc = Command::new(env::var_os("RUSTC").expect("cargo sets RUSTC"));
     rustc.arg("--target").arg(env::var_os("TARGET").expect("cargo sets TARGET"));
     rustc.args(["--edition=2024", "-Copt-level=s", "-Cpanic=abort", "-Cstrip=symbols"]);

@@ -9,6 +9,7 @@ mod input_options;
 mod loop_arguments;
 #[cfg(test)]
 mod message_tests;
+mod network_options;
 mod probe_options;
 #[cfg(test)]
 mod recording_tests;

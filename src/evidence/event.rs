@@ -19,6 +19,7 @@ pub(crate) mod names;
 mod process;
 pub(crate) mod query;
 mod read;
+pub(crate) mod refusal;
 pub(crate) mod request;
 pub(crate) mod script;
 pub(crate) mod setting;
@@ -154,6 +155,8 @@ pub enum Event {
     Progressed { effects: u64, acknowledged: u64 },
     /// One of the unit's HTTP endpoints handled a request.
     HttpCall(http::HttpCall),
+    /// A program asked for an address outside the run.
+    Refused(refusal::RefusedAddress),
     /// The TCP ports on which the unit's programs listen.
     Listening { ports: Vec<u16> },
     /// A service asked to join its Kafka group with these timeouts, for its session and its polls.

@@ -27,6 +27,7 @@ use tokio::sync::{OnceCell, oneshot};
 use self::processes::{Container, Registration};
 use self::upload::Entry;
 use super::jvm;
+use super::network::{CannotClose, Unsupported, supervisor};
 use super::relay::{Relay, RelayListener};
 use super::spawner::{ProcessSpec, RunningProcess, SpawnedProcess};
 use super::tag::TAG_VARIABLE;
@@ -69,8 +70,7 @@ pub(super) async fn spawn(
         }
         None => {
             let docker = DockerConnection::open().await?.docker;
-            let user = Some(container_user(&docker).await);
-            let body = ContainerCreateBody { user, ..ContainerCreateBody::default() };
+            let body = host_network_body(&docker, program).await;
             (docker, RelayListener::on_host_network(), body)
         }
     };
@@ -95,8 +95,8 @@ pub(super) async fn spawn(
     let streams =
         AttachContainerOptionsBuilder::new().stream(true).stdin(true).stdout(true).stderr(true);
     let attached = docker.attach_container(&id, Some(streams.build())).await.map_err(failed)?;
-    let tag = program.env.get(TAG_VARIABLE).cloned().unwrap_or_default();
-    match start_worker(&docker, &id, listener, &command, tag, is_isolated, stop_signal).await {
+    program.command = command;
+    match start_worker(&docker, &id, listener, &program, is_isolated, stop_signal).await {
         Ok(registration) => {
             let process = RunningProcess::in_container(registration, exit);
             connect_pipes(process, attached).map_err(|e| EnvError::new(&context, e))
@@ -106,6 +106,19 @@ pub(super) async fn spawn(
             Err(EnvError::new(&context, format!("{reason}{output}")))
         }
     }
+}
+
+/// The relay of a closed network starts as root, and hands over to the current user itself.
+async fn host_network_body(docker: &Docker, program: &ProcessSpec) -> ContainerCreateBody {
+    let mut body = ContainerCreateBody::default();
+    if program.network.is_some() {
+        body.user = Some(String::from("0:0"));
+        let cap_add = Some(vec![String::from("SYS_PTRACE")]);
+        body.host_config = Some(HostConfig { cap_add, ..HostConfig::default() });
+    } else {
+        body.user = Some(container_user(docker).await);
+    }
+    body
 }
 
 /// The command line that the engine would run. Another entrypoint discards the image's command.
@@ -138,8 +151,7 @@ async fn start_worker(
     docker: &Docker,
     id: &str,
     listener: RelayListener,
-    command: &[String],
-    tag: String,
+    program: &ProcessSpec,
     is_isolated: bool,
     stop_signal: i32,
 ) -> io::Result<Registration> {
@@ -148,8 +160,15 @@ async fn start_worker(
     }
     let relay = start_relay(docker, id, listener).await?;
     let procfs = relay.procfs().await?;
+    if let Some(network) = program.network.clone() {
+        let source = relay
+            .close_network(&container_user(docker).await)
+            .await
+            .map_err(|error| io::Error::other(CannotClose::from(Unsupported::Filter(error))))?;
+        supervisor::start(source, network)?;
+    }
     let container = Container {
-        tag,
+        tag: program.env.get(TAG_VARIABLE).cloned().unwrap_or_default(),
         is_isolated,
         stop_signal,
         number: processes::free_number()?,
@@ -163,7 +182,7 @@ async fn start_worker(
     };
     let registration = container.register();
     // A worker that exits at once takes the relay with it. Its exit is reported like any other.
-    if let Ok(pid) = relay.execute(command).await {
+    if let Ok(pid) = relay.execute(&program.command).await {
         let _ = registration.0.relay_pid.set(pid);
     }
     Ok(registration)

@@ -10,6 +10,8 @@ pub(crate) mod cpu;
 pub(crate) mod jvm;
 mod listing;
 #[cfg(feature = "servers")]
+pub(crate) mod network;
+#[cfg(feature = "servers")]
 pub(crate) mod relay;
 mod sock_diag;
 pub mod sockets;

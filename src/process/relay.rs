@@ -21,6 +21,8 @@ use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg}
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpSocket, UdpSocket};
 
+use super::network::supervisor::Source;
+
 /// Empty if the build machine could not link it.
 const EXECUTABLE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/relay"));
 /// Where the executable is in a container.
@@ -30,6 +32,8 @@ const TOKEN_VARIABLE: &str = "ACKPROOF_RELAY_TOKEN";
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 const MIRROR_TIMEOUT: Duration = Duration::from_secs(3600);
 const MAX_RESPONSE_BYTES: u32 = 64 << 20;
+/// A message without a text, which only carries a descriptor.
+pub(super) const EMPTY_MESSAGE: [u8; 5] = [0; 5];
 
 #[derive(Debug, Clone)]
 pub(crate) struct Relay(Arc<Mutex<UnixStream>>);
@@ -48,10 +52,10 @@ pub(crate) struct RelayListener {
 #[derive(Debug)]
 pub(crate) struct Procfs(OwnedFd);
 
-struct Response {
+pub(super) struct Response {
     has_failed: bool,
-    text: String,
-    descriptor: Option<OwnedFd>,
+    pub(super) text: String,
+    pub(super) descriptor: Option<OwnedFd>,
 }
 
 pub(crate) fn executable() -> io::Result<&'static [u8]> {
@@ -151,6 +155,14 @@ impl Relay {
         response.text.parse().map_err(io::Error::other)
     }
 
+    /// Closes the network of the program that [`Self::execute`] will start, and lets it run as
+    /// `UID:GID`. The relay stays root, because it must read the memory of that program.
+    pub(super) async fn close_network(&self, user: &str) -> io::Result<Source> {
+        let listener = self.descriptor(&["filter", user]).await?;
+        let calls = self.descriptor(&["calls"]).await?.into();
+        Ok(Source::Container { listener, calls, procfs: self.procfs().await? })
+    }
+
     /// Blocks until the kernel has accepted the signal.
     pub(super) fn signal(&self, pid: u32, signal: i32) -> io::Result<()> {
         let request = format!("signal\0{pid}\0{signal}");
@@ -217,7 +229,7 @@ fn encode(text: &str) -> Vec<u8> {
     message
 }
 
-fn receive(mut stream: &UnixStream) -> io::Result<Response> {
+pub(super) fn receive(mut stream: &UnixStream) -> io::Result<Response> {
     let mut status = [0_u8];
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut control = RecvAncillaryBuffer::new(&mut space);

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use tokio::net::TcpStream;
 
@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use super::container::processes;
 use super::listing::tagged_processes;
 use super::sock_diag::inode_of;
-use super::tag::{tag_of, worker_pids};
+use super::tag::{is_issued, tag_of, worker_pids};
 
 /// In `/proc/PID/net`. They list the sockets in the network namespace of that process.
 const TABLES: [&str; 2] = ["tcp", "tcp6"];
@@ -30,6 +30,17 @@ const TIME_WAIT: &str = "06";
 pub(crate) enum Transport {
     Tcp,
     Udp,
+}
+
+#[cfg(feature = "servers")]
+impl Transport {
+    /// Its tables, and the state of a listener in them.
+    fn tables(self) -> ([&'static str; 2], &'static str) {
+        match self {
+            Self::Tcp => (TABLES, LISTEN),
+            Self::Udp => (["udp", "udp6"], CLOSED),
+        }
+    }
 }
 
 /// A connected TCP socket.
@@ -70,7 +81,7 @@ impl SocketOwner {
         Self { inode: 0, mark: Some(tag) }
     }
 
-    fn of_inode(inode: u64) -> Self {
+    pub(super) fn of_inode(inode: u64) -> Self {
         // Most connections come from a worker itself, which saves reading every environment.
         let worker = worker_pids().into_iter().rfind(|pid| has_socket(*pid, inode));
         if let Some(tag) = worker.and_then(tag_of) {
@@ -80,6 +91,11 @@ impl SocketOwner {
         // One move cannot hide it from two searches.
         let tag = search_owner_tag(inode).or_else(|| search_owner_tag(inode));
         Self { inode, mark: tag }
+    }
+
+    /// Whether it is the runner, or a process that the runner has started.
+    pub(crate) fn is_of_run(&self) -> bool {
+        self.mark.as_deref().map_or_else(|| runner_link_to(self.inode).is_some(), is_issued)
     }
 
     /// Whether the process with this id has the socket open.
@@ -170,15 +186,43 @@ fn connected_sockets(process: &Path, filter: &str) -> impl Iterator<Item = (u64,
 /// The addresses of the listening sockets in the network namespace of a process.
 #[cfg(feature = "servers")]
 pub(crate) fn listeners_beside(process: &Path, transport: Transport) -> Vec<SocketAddr> {
-    let (tables, state) = match transport {
-        Transport::Tcp => (TABLES, LISTEN),
-        Transport::Udp => (["udp", "udp6"], CLOSED),
-    };
+    let (tables, state) = transport.tables();
     let address = |line: &str| {
         let fields: Vec<&str> = line.split_whitespace().collect();
         (fields.get(3) == Some(&state)).then(|| parse_address(fields[1]))?
     };
     read_tables(process, tables).collect::<String>().lines().filter_map(address).collect()
+}
+
+/// The inode and the address of each socket of the runner's network that listens on a port.
+#[cfg(feature = "servers")]
+pub(super) fn listeners_on(port: u16, transport: Transport) -> Vec<(u64, IpAddr)> {
+    use std::io::{BufRead, BufReader};
+    let mut listeners = Vec::new();
+    for name in transport.tables().0 {
+        let Ok(table) = fs::File::open(Path::new(RUNNER).join("net").join(name)) else { continue };
+        let lines = BufReader::new(table).lines().map_while(Result::ok).skip(1);
+        // The kernel lists TCP listeners first, and would take milliseconds for the rest.
+        for line in lines.take_while(|line| transport == Transport::Udp || has_state(line, LISTEN))
+        {
+            let fields: Vec<&str> = line.split_whitespace().collect();
+            let address = fields.get(1).and_then(|field| parse_address(field));
+            let inode = fields.get(INODE_COLUMN).and_then(|field| field.parse().ok());
+            let ip = address.filter(|address| address.port() == port).map(|address| address.ip());
+            listeners.extend(inode.zip(ip));
+        }
+    }
+    listeners
+}
+
+/// The link in `/proc` to a socket, if the runner holds it.
+pub(super) fn runner_link_to(inode: u64) -> Option<PathBuf> {
+    let links = fs::read_dir(Path::new(RUNNER).join("fd")).ok()?.flatten();
+    links.map(|entry| entry.path()).find(|link| inode_at(link) == Some(inode))
+}
+
+pub(super) fn inode_at(link: &Path) -> Option<u64> {
+    socket_inode(fs::read_link(link).ok()?.to_str()?)
 }
 
 /// The number of open TCP and UDP sockets in the network namespace of a process. Listing them takes
@@ -226,8 +270,7 @@ fn socket_inodes(pid: u32) -> BTreeSet<u64> {
         return member.open_files().lines().filter_map(socket_inode).collect();
     }
     let Ok(entries) = fs::read_dir(format!("/proc/{pid}/fd")) else { return BTreeSet::new() };
-    let targets = entries.filter_map(|entry| fs::read_link(entry.ok()?.path()).ok());
-    targets.filter_map(|target| socket_inode(target.to_str()?)).collect()
+    entries.filter_map(|entry| inode_at(&entry.ok()?.path())).collect()
 }
 
 /// The inode in the target of a link in `/proc/PID/fd`, if that is a socket.

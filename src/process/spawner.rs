@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 
 use super::container::processes::{Container, Registration};
 use super::container::{self, ContainerTemplate};
+use super::network::ClosedNetwork;
 use super::tag::{TAG_VARIABLE, TagNumber};
 use crate::env::{EnvError, run_lock};
 use crate::evidence::event::Exit;
@@ -31,6 +32,8 @@ pub struct ProcessSpec {
     pub env: BTreeMap<String, String>,
     /// The container image in which the command runs. Without one, it runs on the host.
     pub image: Option<String>,
+    /// Without one, it can connect to any address.
+    pub(crate) network: Option<ClosedNetwork>,
 }
 
 impl ProcessSpec {
@@ -221,7 +224,10 @@ fn spawn_on_host(
         .stderr(Stdio::piped())
         .process_group(0);
     set_up_child(&mut command, file_limit, tag_number);
-    let mut child = command.spawn()?;
+    let mut child = match program.network.clone() {
+        Some(network) => network.spawn(&mut command)?,
+        None => command.spawn()?,
+    };
     let pid = Pid::from_child(&child);
     let pipes = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let (Some(stdin), Some(stdout), Some(stderr)) = pipes else {
@@ -338,6 +344,7 @@ mod tests {
             folder: std::env::temp_dir(),
             env: BTreeMap::new(),
             image: None,
+            network: None,
         }
     }
 

@@ -41,6 +41,7 @@ pub(super) struct SupervisorState {
     pub subscriptions: service::pipeline::subscriptions::Subscriptions,
     pub copies: service::pipeline::copies::Copies,
     pub launches: service::launches::Launches,
+    pub refusals: service::network::Refusals,
     pub activity: super::activity::UnitActivity,
     pub serial_rows: service::serial::SerialRows,
     pub statement_log: service::statements::StatementLog,

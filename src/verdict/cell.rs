@@ -8,6 +8,7 @@ use super::known_issues::KnownIssues;
 use super::notes::{Caveat, CellNotes};
 use super::notices::UnitNotice;
 use super::pass_rate::Repetitions;
+use super::refusals::Refusals;
 use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
 use super::validity::EvidenceProblem;
 use super::{
@@ -89,6 +90,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
             verdict.reason.extend(notes.caveats.iter().map(Caveat::to_clause));
         }
     }
+    verdict.reason += &Refusals::of(cell, units, verdict.outcome).to_clause();
     let rate = known.as_ref().ok().and_then(|known| repetitions.report(&known.excused_checks()));
     let rate = rate.filter(|_| fault_free_failure.is_none());
     let subject_runs = cell.subject_ids().filter_map(|id| run.units.get(id));

@@ -6,6 +6,7 @@ pub(crate) use super::chaos::NearestFault;
 use super::grounds::LocatedGround;
 use super::pass_rate::Repetitions;
 pub(crate) use super::receipts::swap::UpgradeStep;
+use super::refusals::Refusals;
 pub(crate) use super::server_config::UsedConfig;
 use super::unit::JudgedUnits;
 use super::{CellReport, FaultReport, RunReport};
@@ -26,6 +27,7 @@ pub(crate) struct CellNotes {
     pub(crate) caveats: Vec<Caveat>,
     /// With their answers, the checks of the subject would pass.
     pub(crate) questions: BTreeSet<Question>,
+    pub(crate) refusals: Refusals,
     pub(crate) ground: Option<LocatedGround>,
     /// Under `try --against`, how the old version fared in a scenario that did not pass.
     pub(crate) old_version: Option<&'static str>,
@@ -46,6 +48,7 @@ impl CellNotes {
             nearest_fault: failed_subject.and_then(|unit| unit.details.nearest_fault.clone()),
             caveats: caveats.cloned().collect(),
             questions: super::questions::of_cell(cell, units),
+            refusals: Refusals::of(cell, units, outcome),
             upgrade_steps: subject
                 .map(|unit| unit.details.upgrade_steps.clone())
                 .unwrap_or_default(),

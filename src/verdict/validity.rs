@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::grounds::Ground;
-use super::{FaultReport, chaos, self_reports};
+use super::{FaultReport, chaos, refusals, self_reports};
 use crate::checks::queries::{role_of, settle_step_done, settle_step_result};
 use crate::checks::{Pin, PinSubject, format_fault};
 use crate::evidence::History;
@@ -80,6 +80,7 @@ fn recorded_problems(unit: &Unit, run_id: &str, history: &History) -> Vec<Eviden
     problems.extend(wrong_versions(&unit.scope.pins, history));
     problems.extend(history.events().filter_map(out_of_memory));
     problems.extend(full_disks(history));
+    problems.extend(refusals::problem(history));
     problems.extend(history.events().filter_map(recorded_error));
     problems.extend(container_failures(history));
     problems.extend(history.events().filter_map(|event| worker_failure(unit, history, event)));

@@ -73,7 +73,8 @@ pub(super) async fn try_build(
         }
     };
     let command = paths.with_artifact(artifact).expand_command(&manifest.run);
-    let program = ProcessSpec { command, folder, env: Default::default(), image: None };
+    let program =
+        ProcessSpec { command, folder, env: Default::default(), image: None, network: None };
     Ok(BuiltWorker { program, inputs_sha256: hash })
 }
 
@@ -130,6 +131,7 @@ async fn image_worker(
 ) -> Result<BuiltWorker, EnvError> {
     let resolved = image::resolve_for_worker(&DockerEngine::connect().await?, image).await?;
     let program = ProcessSpec {
+        network: None,
         command: manifest.run.clone(),
         folder: folder.to_owned(),
         env: Default::default(),

@@ -30,6 +30,7 @@ const DLQ: Group = ("DLQ and redrive", "dlq dlq-table poison publish-timeout red
 const PUBLISHERS: Group = ("Outbox and producer", "relay producer");
 const HTTP: Group = ("HTTP", "http http-response http-forward http-key http-read http-write");
 const STORES: Group = ("Other stores", "probe reset");
+const NETWORK: Group = ("Network", "reach ignore-address");
 const VERDICT: Group = ("Verdict", "effects ignore allow-extra expect deny settle");
 const SELECTION: Group = ("Selection", "profile filter without shard only-controls seed repeat");
 const VERSIONS: Group =
@@ -63,6 +64,7 @@ pub(super) const PAGES: &[Page] = &[
             PUBLISHERS,
             HTTP,
             STORES,
+            NETWORK,
             VERDICT,
             (
                 "Scenarios",
@@ -113,6 +115,7 @@ pub(super) const PAGES: &[Page] = &[
             PUBLISHERS,
             HTTP,
             STORES,
+            NETWORK,
             VERDICT,
             ("Run", "print shard timeout images jobs"),
             OUTPUT,

@@ -11,11 +11,12 @@ use super::TryArguments;
 use super::compose_options::ComposeOptions;
 use super::http_options::{self, HttpOptions};
 use super::input_options::InputOptions;
+use super::network_options::NetworkOptions;
 use super::probe_options::ProbeOptions;
 use super::request_options::RequestOptions;
-use super::values::{parse_pairs, split_command};
+use super::values::{parse_pairs, parse_query, split_command};
 use crate::checks::state::StateSpec;
-use crate::checks::state::expectations::{QueryError, query_warning, statement_of};
+use crate::checks::state::expectations::query_warning;
 use crate::checks::state::risks::Risk;
 use crate::cli::option_error::OptionError;
 use crate::cli::output;
@@ -137,6 +138,8 @@ pub(crate) struct ServiceOptions {
     table_topic: Vec<String>,
     #[command(flatten)]
     probes: ProbeOptions,
+    #[command(flatten)]
+    network: NetworkOptions,
     /// Run and crash-test this outbox relay beside the consumer.
     #[arg(long, value_name = "COMMAND")]
     relay: Option<String>,
@@ -441,6 +444,8 @@ impl ServiceOptions {
             database_user: self.database_user.clone(),
             registry: self.inputs.registry.clone(),
             registry_subjects: self.inputs.registry_subject.clone(),
+            reach: self.network.reach.clone(),
+            ignore_addresses: self.network.ignore_address.clone(),
             ..ProgramSpec::default()
         }
     }
@@ -463,10 +468,6 @@ impl ServiceOptions {
             ..program
         }
     }
-}
-
-fn parse_query(query: &str) -> Result<String, QueryError> {
-    statement_of(query).map(|_| query.to_owned())
 }
 
 fn risk_parser() -> PossibleValuesParser {

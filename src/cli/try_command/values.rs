@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::checks::state::expectations::{QueryError, statement_of};
 use crate::cli::option_error::OptionError;
 
 pub(super) fn parse_pairs(
@@ -22,4 +23,8 @@ pub(super) fn split_command(
     let Some(command) = command else { return Ok(Vec::new()) };
     let words = shlex::split(command).filter(|words| !words.is_empty());
     words.ok_or(OptionError::InvalidCommand { option })
+}
+
+pub(super) fn parse_query(query: &str) -> Result<String, QueryError> {
+    statement_of(query).map(|_| query.to_owned())
 }

@@ -60,7 +60,7 @@ use crate::run::execute::{
     first_failure_soonest, longest_first,
 };
 use crate::run::servers::BootSetup;
-use crate::run::subjects::service::compose;
+use crate::run::subjects::service::{compose, network};
 use crate::saved;
 use crate::saved::parts::SavedRun;
 use crate::verdict::{RunRecord, RunReport};
@@ -132,6 +132,7 @@ impl<'a> Pipeline<'a> {
         secrets::require_variables(plan).map_err(Error::Usage)?;
         programs::check_plan(plan)
             .and_then(|()| compose::reserve_host_ports(&plan.units).map_err(|why| why.to_string()))
+            .and_then(|()| network::check_support(&plan.units).map_err(|why| why.to_string()))
             .map_err(|missing| Error::Usage(format!("{missing}; nothing was run")))?;
         let out = output_dir::claim(&self.options.out)
             .and_then(|out| out.check_writable(plan))

@@ -27,7 +27,7 @@ use crate::names::identity::{Suffix, Trial};
 use crate::names::setting_names::SettingNames;
 use crate::plan::{Cell, Plan, Unit};
 use crate::reports::service::facts::FullNames;
-use crate::verdict::RunReport;
+use crate::verdict::{RunReport, refusals};
 
 /// The stages, in order. One without units takes no time. One that shows new names is repeated.
 #[derive(Debug, Clone, Copy)]
@@ -308,7 +308,8 @@ impl Exploration {
         let histories = Vec::from_iter(units.iter().filter_map(|unit| finished.history(unit)));
         self.fails_without_faults = finished.fails_without_faults(&finished.plan);
         let spec = finished.learned_spec(units.last()?)?;
-        if self.fails_without_faults || !agree(&spec, &histories) {
+        let may_lack_effect = histories.iter().any(refusals::may_hide_effect);
+        if self.fails_without_faults || may_lack_effect || !agree(&spec, &histories) {
             return None;
         }
         self.test.service.aim(&histories);

@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::connection_error;
 use crate::env::EnvError;
 use crate::evidence::hashing::sha256_of;
+use crate::names::address::Address;
 
 const DEFAULT_HOST: &str = "unix:///var/run/docker.sock";
 
@@ -44,7 +45,7 @@ pub(crate) fn cli_config() -> Result<Value, EnvError> {
 
 impl Endpoint {
     /// Ignores contexts unless `select_context` was called, because testcontainers then does too.
-    pub(super) fn current() -> Result<Self, EnvError> {
+    pub(crate) fn current() -> Result<Self, EnvError> {
         SELECTED.get().cloned().unwrap_or_else(|| Ok(Self::from_variables(&variable)))
     }
 
@@ -97,6 +98,10 @@ impl Endpoint {
             ("DOCKER_TLS_VERIFY", self.certificates.as_ref().map(|_| OsString::from("1"))),
             ("DOCKER_CERT_PATH", self.certificates.clone().map(PathBuf::into_os_string)),
         ]
+    }
+
+    pub(crate) fn address(&self) -> Option<Address> {
+        Address::of_url(&self.host)
     }
 
     /// `HOST:PORT`, if the engine listens on TCP.

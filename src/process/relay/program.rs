@@ -5,11 +5,14 @@
 //! is a status byte, a 32-bit length and a text. A response can carry a file descriptor.
 #![expect(unsafe_code, reason = "std lacks these system calls, and no crate is available")]
 
+#[path = "../network/seccomp.rs"]
+mod seccomp;
+
 use std::ffi::{c_int, c_long};
 use std::fs::{self, File, Metadata};
 use std::io::{self, IoSlice, Read, Write};
 use std::mem::offset_of;
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::fs::{MetadataExt, lchown, symlink};
 use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
@@ -25,6 +28,9 @@ const SOCK_STREAM: c_int = 1;
 const SOCK_DGRAM: c_int = 2;
 const SOL_SOCKET: c_int = 1;
 const SCM_RIGHTS: c_int = 1;
+const MSG_NOSIGNAL: c_int = 0x4000;
+const PR_CAPBSET_DROP: c_int = 24;
+const CAP_SYS_PTRACE: c_long = 19;
 #[cfg(target_arch = "x86_64")]
 const SYS_CLONE: c_long = 56;
 #[cfg(any(target_arch = "aarch64", target_arch = "riscv64"))]
@@ -58,6 +64,7 @@ unsafe extern "C" {
     safe fn setsid() -> c_int;
     safe fn socket(domain: c_int, kind: c_int, protocol: c_int) -> c_int;
     fn fork() -> c_int;
+    fn prctl(option: c_int, ...) -> c_int;
     fn sendmsg(socket: c_int, message: &MessageHeader, flags: c_int) -> isize;
     fn syscall(number: c_long, ...) -> c_long;
 }
@@ -67,6 +74,16 @@ enum Response {
     Text(String),
     Descriptor(OwnedFd),
     Failed(io::Error),
+}
+
+/// What the relay needs for a program whose network is closed.
+#[derive(Default)]
+struct ClosedNetwork {
+    /// The ids of the program's user and group.
+    user: Option<(u32, u32)>,
+    listener: Option<OwnedFd>,
+    /// Carries the program's paused calls to the runner.
+    calls: Option<UnixStream>,
 }
 
 fn main() -> ExitCode {
@@ -79,10 +96,15 @@ fn serve() -> io::Result<()> {
     let address = std::env::args().nth(1).unwrap_or_default();
     let runner = UnixStream::connect_addr(&parse_address(&address)?)?;
     send(&runner, Response::Text(std::env::var(TOKEN_VARIABLE).unwrap_or_default()))?;
+    let mut network = ClosedNetwork::default();
     while let Ok(request) = receive(&runner) {
         let words: Vec<&str> = request.split('\0').collect();
         let response = match words.as_slice() {
-            ["execute", program, arguments @ ..] => execute(program, arguments)?,
+            ["filter", user] => network.install_filter(user).unwrap_or_else(Response::Failed),
+            ["calls"] => network.open_calls().unwrap_or_else(Response::Failed),
+            ["execute", program, arguments @ ..] => {
+                execute(program, arguments, std::mem::take(&mut network))?
+            }
             words => handle(words).unwrap_or_else(Response::Failed),
         };
         send(&runner, response)?;
@@ -126,7 +148,7 @@ fn new_socket(kind: c_int) -> io::Result<OwnedFd> {
 
 /// Replaces this process with the program, which so has the pid that it would have without a relay.
 /// Only a child returns, to answer further requests. The response has its pid.
-fn execute(program: &str, arguments: &[&str]) -> io::Result<Response> {
+fn execute(program: &str, arguments: &[&str], network: ClosedNetwork) -> io::Result<Response> {
     const NONE: c_long = 0;
     // A child without an exit signal is hidden from a program that waits for all its children.
     // SAFETY: without flags, this is a fork, and the process has one thread.
@@ -138,10 +160,61 @@ fn execute(program: &str, arguments: &[&str]) -> io::Result<Response> {
     if child == 0 {
         // Scripts signal their whole process group.
         setsid();
+        if let Some((listener, calls)) = network.listener.zip(network.calls) {
+            std::thread::Builder::new().spawn(move || forward_calls(listener, &calls))?;
+        }
         return Ok(Response::Text(std::process::id().to_string()));
     }
-    let error = Command::new(program).args(arguments).env_remove(TOKEN_VARIABLE).exec();
+    let mut command = Command::new(program);
+    if let Some((user, group)) = network.user {
+        // SAFETY: this option takes no pointer.
+        unsafe { prctl(PR_CAPBSET_DROP, CAP_SYS_PTRACE) };
+        command.uid(user).gid(group);
+        if user != 0 && std::env::var("HOME").is_ok_and(|home| home == home_of(0)) {
+            command.env("HOME", home_of(user));
+        }
+    }
+    let error = command.args(arguments).env_remove(TOKEN_VARIABLE).exec();
     Err(io::Error::other(format!("cannot run `{program}`: {error}")))
+}
+
+/// The `HOME` that the engine gives a user, unless the image or the suite sets one.
+fn home_of(user: u32) -> String {
+    let accounts = fs::read_to_string("/etc/passwd").unwrap_or_default();
+    let home = accounts.lines().find_map(|line| match line.split(':').collect::<Vec<_>>()[..] {
+        [_name, _password, id, _group, _comment, home, ..] if id.parse() == Ok(user) => Some(home),
+        _ => None,
+    });
+    home.unwrap_or("/").to_owned()
+}
+
+impl ClosedNetwork {
+    /// `user` is `UID:GID`. The response has the filter's listener.
+    fn install_filter(&mut self, user: &str) -> io::Result<Response> {
+        let (user, group) = user.split_once(':').unwrap_or_default();
+        let id = |digits: &str| digits.parse().map_err(io::Error::other);
+        self.user = Some((id(user)?, id(group)?));
+        let listener = self.listener.insert(seccomp::install()?);
+        Ok(Response::Descriptor(listener.try_clone()?))
+    }
+
+    fn open_calls(&mut self) -> io::Result<Response> {
+        let (relay_end, runner_end) = UnixStream::pair()?;
+        self.calls = Some(relay_end);
+        Ok(Response::Descriptor(runner_end.into()))
+    }
+}
+
+/// Sends each paused call to the runner, with its process's memory. The runner responds to it.
+fn forward_calls(listener: OwnedFd, runner: &UnixStream) -> io::Result<()> {
+    let mut receiver = seccomp::Receiver::new(listener);
+    loop {
+        let Some((call, memory)) = receiver.receive()? else { continue };
+        match memory {
+            Some(memory) => send_descriptor(runner, &call.encode(), memory.as_fd())?,
+            None => send(runner, Response::Text(call.encode()))?,
+        }
+    }
 }
 
 /// One line for each descriptor of a process.
@@ -222,17 +295,22 @@ fn send(mut runner: &UnixStream, response: Response) -> io::Result<()> {
         Response::Done => (0, String::new()),
         Response::Text(text) => (0, text),
         Response::Failed(error) => (1, error.to_string()),
-        Response::Descriptor(descriptor) => return send_descriptor(runner, &descriptor),
+        Response::Descriptor(descriptor) => return send_descriptor(runner, "", descriptor.as_fd()),
     };
-    let length = (text.len() as u32).to_be_bytes();
-    runner.write_all(&[&[status], length.as_slice(), text.as_bytes()].concat())
+    runner.write_all(&encode(status, &text))
 }
 
-fn send_descriptor(runner: &UnixStream, descriptor: &OwnedFd) -> io::Result<()> {
+fn encode(status: u8, text: &str) -> Vec<u8> {
+    let length = (text.len() as u32).to_be_bytes();
+    [&[status], length.as_slice(), text.as_bytes()].concat()
+}
+
+fn send_descriptor(runner: &UnixStream, text: &str, descriptor: BorrowedFd<'_>) -> io::Result<()> {
+    let bytes = encode(0, text);
     let message = MessageHeader {
         address: None,
         address_length: 0,
-        slices: &IoSlice::new(&[0; 5]),
+        slices: &IoSlice::new(&bytes),
         slice_count: 1,
         control: &ControlMessage {
             length: offset_of!(ControlMessage, descriptor) + size_of::<c_int>(),
@@ -243,8 +321,9 @@ fn send_descriptor(runner: &UnixStream, descriptor: &OwnedFd) -> io::Result<()> 
         control_length: size_of::<ControlMessage>(),
         flags: 0,
     };
+    // The relay has the filter too, which lets a call with this flag pass.
     // SAFETY: the counts and lengths are those of the referenced values.
-    let sent = unsafe { sendmsg(runner.as_raw_fd(), &message, 0) };
+    let sent = unsafe { sendmsg(runner.as_raw_fd(), &message, MSG_NOSIGNAL) };
     checked(sent as c_int).map(drop)
 }
 

@@ -60,11 +60,11 @@ impl ServiceRun<'_> {
     /// One line for each gap. Skipped scenarios are listed separately.
     pub(super) fn not_tested(&self) -> Vec<String> {
         if self.injected_no_fault() {
-            return vec![String::from(
-                "every fault, because the run ended after its fault-free runs",
-            )];
+            let gap = String::from("every fault, because the run ended after its fault-free runs");
+            return Vec::from_iter([gap].into_iter().chain(self.untested_addresses()));
         }
-        let mut gaps = self.facts.discovered.gaps();
+        let mut gaps = Vec::from_iter(self.untested_addresses());
+        gaps.extend(self.facts.discovered.gaps());
         gaps.extend(self.omitted_scenarios());
         let left_out = wording::skipped_cells(self.report);
         gaps.extend(left_out.map(|parts| format!("a part of the suite: the run is {parts}")));

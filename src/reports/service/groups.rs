@@ -14,9 +14,11 @@ impl ServiceRun<'_> {
     ) -> Vec<InconclusiveGroup> {
         let mut cells = self.cells_with(Outcome::Inconclusive);
         cells.retain(|cell| !is_explained(cell) && !self.awaits_answer(cell));
+        cells.retain(|cell| self.refusal_obstacle(cell).is_none());
         // The summary counts these, and says why the run ended.
         cells.retain(|cell| !wording::was_not_run(self.report, cell));
-        let mut groups = Vec::from_iter(self.question_group());
+        let mut groups =
+            Vec::from_iter(self.refusal_group().into_iter().chain(self.question_group()));
         for group in group_by_reason(&cells) {
             let [first, others @ ..] = group.as_slice() else { continue };
             let can_rerun = !self.injected_no_fault() && !wording::was_interrupted(first);

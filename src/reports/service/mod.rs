@@ -21,6 +21,7 @@ pub(crate) mod page;
 mod queries;
 mod questions;
 mod race;
+mod refusals;
 pub(crate) mod result;
 pub(crate) mod risks;
 mod rows;

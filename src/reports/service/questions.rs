@@ -75,13 +75,16 @@ fn setting_lines(
     ] {
         if !added.is_empty() {
             let kept = present.iter().filter(|name| !check.accepted.contains(name));
-            let entries = Vec::from_iter(kept.chain(added).map(|name| yaml_string(name)));
-            lines.push(format!("{key}: [{}]", entries.join(", ")));
+            lines.push(format!("{key}: {}", yaml_list(kept.chain(added))));
         }
     }
     let settle_s = questions.iter().filter_map(|one| one.settle_s()).max();
     lines.extend(settle_s.map(|seconds| format!("{settle_key}: {seconds}")));
     lines
+}
+
+pub(super) fn yaml_list<'a>(entries: impl Iterator<Item = &'a String>) -> String {
+    format!("[{}]", Vec::from_iter(entries.map(|entry| yaml_string(entry))).join(", "))
 }
 
 fn yaml_string(name: &str) -> String {

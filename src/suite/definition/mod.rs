@@ -20,6 +20,7 @@ pub mod program;
 pub(crate) mod program_arguments;
 mod program_env;
 mod program_inputs;
+mod program_network;
 pub(crate) mod program_placeholders;
 mod program_probes;
 mod program_topics;

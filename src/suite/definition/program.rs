@@ -142,6 +142,14 @@ pub struct ProgramSpec {
     /// compares their effects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub http: Vec<EndpointSpec>,
+    /// Addresses outside the run to which its commands may connect, each as `HOST:PORT`, `HOST`,
+    /// `*.DOMAIN` or the path of a socket. All others are refused, unless one entry is `any`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reach: Vec<String>,
+    /// Addresses that get no effect of an event, such as those of telemetry. They are refused, but
+    /// do not prevent a verdict.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ignore_addresses: Vec<String>,
     /// Fixed port at which the program expects the broker on localhost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub broker_port: Option<u16>,
@@ -374,6 +382,7 @@ impl ProgramSpec {
             .or_else(|| self.topics_error(&self.samples))
             .or_else(|| self.registry_error())
             .or_else(|| self.unset_env_error())
+            .or_else(|| self.network_error())
     }
 }
 

@@ -33,6 +33,7 @@ async fn probe_script(kind: ProtocolProbe, script: &str) -> Option<String> {
     let serial = NEXT.fetch_add(1, Ordering::Relaxed);
     let tag = format!("test-{}-probe-{serial}", std::process::id());
     let program = ProcessSpec {
+        network: None,
         command: vec!["sh".into(), "-c".into(), script.into()],
         folder: std::env::temp_dir(),
         env: Default::default(),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::pipeline::is_fed_by_services;
-use super::{compose, launches, state_dir};
+use super::{compose, launches, network, state_dir};
 use crate::effects::topics;
 use crate::env::EnvError;
 use crate::env::ports::PortAllocator;
@@ -54,7 +54,8 @@ pub(super) async fn build(
         .map_err(|error| EnvError::new("cannot read the current directory", error))?;
     let folder = program.directory.as_ref().map_or(folder.clone(), |path| folder.join(path));
     let image = program.image.clone();
-    let built = ProcessSpec { command, folder, env, image };
+    let network = network::of_process(context, program, process, &env);
+    let built = ProcessSpec { command, folder, env, image, network };
     let built = compose::place(context, program, process, built).await?;
     launches::add(context, process, program, &built);
     Ok(built)
@@ -93,6 +94,7 @@ async fn placeholder_values(
     let output = output.map(|topic| topics::resolve(&context.unit, &context.names, topic));
     let port = PortAllocator::new(None).allocate()?;
     super::api::note_port(context, process, port);
+    network::note_own_port(context, port);
     // The text stays in a container, and as the variable of a script, as in `${state_dir}`.
     let state_dir = if program.uses_state_dir() {
         state_dir::create(context, process)?

@@ -14,6 +14,7 @@ use crate::evidence::event::{Event, SettleStep};
 use crate::names::{BrokerKind, Cause, Role};
 use crate::run::context::{UnitContext, abort};
 use crate::run::supervisor::error_output;
+use crate::verdict::refusals;
 use crate::wire::Resource;
 
 /// Call it regularly while the unit's workers run.
@@ -127,6 +128,10 @@ pub(super) fn abort_if_known_unusable(context: &UnitContext, references: &[Histo
         {
             return abort(context, *cause, "program", detail.clone());
         }
+    }
+    if references.iter().any(refusals::may_hide_effect) {
+        let detail = String::from("a fault-free run may lack an effect");
+        return abort(context, Cause::BaselineFailed, "program", detail);
     }
     // Without a reference there is no verdict, so a service that hangs is not waited for again.
     if let Some(error) = references.iter().find_map(missed_end) {

@@ -20,6 +20,7 @@ pub(in crate::run) mod launches;
 pub(in crate::run) mod logins;
 mod lost_acks;
 mod migration;
+pub(crate) mod network;
 pub(in crate::run) mod observed;
 pub(in crate::run) mod pipeline;
 mod plain;
@@ -159,6 +160,7 @@ impl Subject for Service<'_> {
 
     async fn release(&self) {
         let context = self.context;
+        network::record(context);
         jvm_options::note_once(context);
         fast_start::learn(context).await;
         stored_offsets::record(context);
@@ -243,6 +245,9 @@ impl Subject for Service<'_> {
             return requests::note_request(context, process, &frame.events);
         }
         let events = context.planned_events(frame);
+        if !events.is_empty() {
+            network::note_event(context);
+        }
         if !events.is_empty() && topics::note_delivery(context, process) {
             rejection::note_first_delivery(context, process);
         }
@@ -406,6 +411,7 @@ pub(in crate::run) fn note_ready(context: &UnitContext, process: &Process) {
     if !context.progress().is_ready(process) {
         context.recorder.record(Event::Subscribed { process: process.clone() });
         context.progress().note_ready(process.clone());
+        network::note_ready(context, process);
         jvm_options::note_started(context, process);
         fast_start::note_started(context, process);
         start_times::note_started(context, process);

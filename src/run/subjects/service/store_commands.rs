@@ -151,6 +151,7 @@ mod tests {
             folder: std::env::temp_dir(),
             env: BTreeMap::new(),
             image: None,
+            network: None,
         };
         let tag = format!("test-{}-{name}", std::process::id());
         let spawner = Spawner::start().expect("a spawner");

@@ -19,7 +19,7 @@ use crate::names::event_id::event_id;
 use crate::names::interaction::Dependency;
 use crate::plan::{Unit, UnitKind};
 use crate::run::context::UnitContext;
-use crate::run::subjects::service::requests;
+use crate::run::subjects::service::{network, requests};
 use crate::run::waiting::is_met_by;
 use crate::run::workload::{self, Publish};
 use crate::spec::FaultSpec;
@@ -187,6 +187,7 @@ async fn attempt(
         ids.begin_request(ordinal, route.line.path());
     }
 
+    network::note_event(context);
     let sent_us = context.recorder.now_us();
     let outcome = connection::send(context, request, stream).await;
     let response = outcome.as_ref().ok().and_then(Option::as_ref);

@@ -1,0 +1,117 @@
+//! Names each address that the closed network has refused, with the lines that would settle it.
+
+use super::ServiceRun;
+use super::explanation::{Explanation, explain};
+use super::questions::yaml_list;
+use super::result::InconclusiveGroup;
+use crate::evidence::event::refusal::RefusedAddress;
+use crate::names::setting_names::SettingNames;
+use crate::suite::program::ProgramSpec;
+use crate::verdict::CellReport;
+use crate::verdict::refusals::{Obstacle, describe, distinct};
+
+impl ServiceRun<'_> {
+    pub(super) fn refusal_obstacle(&self, cell: &CellReport) -> Option<Obstacle> {
+        self.notes.get(&cell.id)?.refusals.obstacle
+    }
+
+    pub(super) fn refusal_group(&self) -> Option<InconclusiveGroup> {
+        let blocked = self.scenarios.iter().filter(|one| self.refusal_obstacle(one.cell).is_some());
+        let cells = Vec::from_iter(blocked.clone().map(|one| one.cell));
+        let (first, others) = cells.split_first()?;
+        let mut refused = self.refused_addresses();
+        refused.retain(|refusal| !refusal.ignored);
+        let mut lines = Vec::from_iter(refused.iter().map(|refusal| {
+            let time =
+                if refusal.during_events { "while it handled events" } else { "at its start" };
+            format!("refused {}, {time}", describe(refusal))
+        }));
+        let headline = match self.refusal_obstacle(first)? {
+            Obstacle::MissingEffect => "an effect may go to an address outside the run",
+            Obstacle::UnusableService => {
+                let consequence = explain(first, self.notes);
+                lines.push(format!("after that, {}: {}", consequence.headline, consequence.reason));
+                "the service may need an address outside the run"
+            }
+        };
+        let is_generated = SettingNames::of_property(&first.property) == SettingNames::FLAGS;
+        let place = if is_generated { "the service file, or pass its flag" } else { "`program`" };
+        let mut programs = blocked.filter_map(|one| one.unit).flat_map(|unit| unit.programs());
+        let program = programs.next().cloned().unwrap_or_default();
+        let explanation = Explanation {
+            headline,
+            reason: lines.join("\n"),
+            next_step: format!("for each address, add one of these to {place}"),
+        };
+        Some(InconclusiveGroup {
+            cause: first.cause,
+            reason: explanation.reason.clone(),
+            next_step: explanation.next_step.clone(),
+            explanation,
+            settings: setting_lines(&program, &refused, is_generated),
+            scenario: self.scenario(first),
+            also_in: self.scenarios_of(others),
+            rerun: None,
+        })
+    }
+
+    /// The addresses that no inconclusive group names.
+    pub(super) fn untested_addresses(&self) -> Option<String> {
+        let has_group = self.report.cells.iter().any(|cell| self.refusal_obstacle(cell).is_some());
+        let mut refused = self.refused_addresses();
+        refused.retain(|refusal| refusal.ignored || !has_group);
+        let described = Vec::from_iter(refused.iter().map(describe)).join(", ");
+        (!refused.is_empty()).then(|| format!("connections that were refused: {described}"))
+    }
+
+    fn refused_addresses(&self) -> Vec<RefusedAddress> {
+        distinct(self.notes.values().flat_map(|notes| &notes.refusals.addresses))
+    }
+}
+
+/// A key can occur only once, so each list repeats the entries that it already has.
+fn setting_lines(program: &ProgramSpec, refused: &[RefusedAddress], is_file: bool) -> Vec<String> {
+    let mut endpoints = Vec::from_iter(program.http.iter().map(|endpoint| endpoint.name.clone()));
+    let mut variables = Vec::new();
+    for refusal in refused {
+        let (name, scheme) = match &refusal.variable {
+            Some(variable) => (variable.name.as_str(), variable.scheme.as_str()),
+            None => ("YOUR_URL", "http"),
+        };
+        let placeholder = match scheme {
+            "postgres" | "postgresql" => String::from("{database}"),
+            "jdbc:postgresql" => String::from("{jdbc_url}"),
+            "pulsar" | "pulsar+ssl" => String::from("{broker}"),
+            "http" | "https" => {
+                let endpoint = format!("api{}", endpoints.len() + 1);
+                let placeholder = format!("{{http:{endpoint}}}");
+                endpoints.push(endpoint);
+                placeholder
+            }
+            _ => continue,
+        };
+        variables.push(format!("{name}: '{placeholder}'"));
+    }
+    let mut lines = Vec::new();
+    if !variables.is_empty() {
+        lines.push(format!("env: {{{}}}  # replace it with the run's own", variables.join(", ")));
+    }
+    if endpoints.len() > program.http.len() {
+        let entries = endpoints
+            .iter()
+            .map(|name| if is_file { name.clone() } else { format!("{{name: {name}}}") });
+        let list = Vec::from_iter(entries).join(", ");
+        lines.push(format!("http: [{list}]  # with that, for an HTTP API"));
+    }
+    let list_with = |present: &[String]| {
+        yaml_list(present.iter().chain(refused.iter().map(|refusal| &refusal.address)))
+    };
+    let ignore_key = if is_file { "ignore-address" } else { "ignore_addresses" };
+    let ignored = list_with(&program.ignore_addresses);
+    lines.push(format!(
+        "reach: {}  # or allow it, if tests may change it",
+        list_with(&program.reach)
+    ));
+    lines.push(format!("{ignore_key}: {ignored}  # or declare it unimportant, like telemetry"));
+    lines
+}

@@ -1,0 +1,238 @@
+//! Closes the network of each of a service's processes, and records the addresses that it refuses.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
+
+use crate::env::docker::endpoint::Endpoint;
+use crate::evidence::event::refusal::{RefusedAddress, UrlVariable};
+use crate::evidence::event::{Event, Process};
+use crate::evidence::secrets::resolve_references;
+use crate::names::Role;
+use crate::names::address::Address;
+use crate::plan::Unit;
+use crate::process::network::{self, CannotClose, ClosedNetwork, Observer};
+use crate::run::context::UnitContext;
+use crate::suite::compose::containers_in;
+use crate::suite::program::ProgramSpec;
+
+/// The most addresses that a unit records for its start, and again for its events.
+const MAX_ADDRESSES: usize = 100;
+
+/// What the closed networks of a unit's processes have seen.
+#[derive(Debug, Default)]
+pub(in crate::run) struct Refusals(Arc<Mutex<State>>);
+
+#[derive(Debug, Default)]
+struct State {
+    have_events_begun: bool,
+    ready: BTreeSet<Process>,
+    /// By address and worker.
+    refused: BTreeMap<(Address, String), RefusedAddress>,
+    /// A process of the run was only not listening yet, or no longer, if one of these was refused.
+    own: BTreeSet<Address>,
+}
+
+#[derive(Debug)]
+struct ProcessObserver {
+    state: Arc<Mutex<State>>,
+    process: Process,
+    /// `None` for a migration, a probe or a reset.
+    role: Option<Role>,
+    /// The variables that it gets besides the runner's.
+    env: BTreeMap<String, String>,
+}
+
+fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
+    context.supervisor().refusals.0.lock()
+}
+
+/// Fails before anything starts if a program needs a closed network that it cannot have.
+pub(crate) fn check_support(units: &[Unit]) -> Result<(), CannotClose> {
+    let needs_filter = |program: &ProgramSpec| {
+        !program.has_open_network() && (program.runs_on_host() || program.has_outside_store())
+    };
+    if units.iter().flat_map(Unit::programs).any(needs_filter) {
+        network::check_support()?;
+    }
+    Ok(())
+}
+
+/// `None` if the user has opened the network, or the process has its Compose project's own.
+pub(super) fn of_process(
+    context: &UnitContext,
+    program: &ProgramSpec,
+    process: &Process,
+    env: &BTreeMap<String, String>,
+) -> Option<ClosedNetwork> {
+    if program.has_open_network() || program.is_compose_service() {
+        return None;
+    }
+    let mut reach = program.reachable_addresses();
+    // The user has given these to ackproof, for the program's use.
+    let registry = program.registry.as_deref().and_then(|url| resolve_references(url).ok());
+    reach.extend(registry.as_deref().and_then(Address::of_url));
+    if !containers_in(&program.command).is_empty() {
+        reach.extend(Endpoint::current().ok().and_then(|engine| engine.address()));
+    }
+    let observer = ProcessObserver {
+        state: Arc::clone(&context.supervisor().refusals.0),
+        process: process.clone(),
+        role: context.role(process),
+        env: env.clone(),
+    };
+    Some(ClosedNetwork {
+        reach,
+        ignored: program.ignored_addresses(),
+        observer: Arc::new(observer),
+    })
+}
+
+/// Call it for the value of `{port}`.
+pub(super) fn note_own_port(context: &UnitContext, port: u16) {
+    state_of(context).own.insert(Address::host(&Ipv4Addr::LOCALHOST.to_string(), Some(port)));
+}
+
+pub(super) fn note_ready(context: &UnitContext, process: &Process) {
+    state_of(context).ready.insert(process.clone());
+}
+
+/// Call it before an event can reach a process.
+pub(super) fn note_event(context: &UnitContext) {
+    state_of(context).have_events_begun = true;
+}
+
+/// Call it once the unit's processes have ended.
+pub(super) fn record(context: &UnitContext) {
+    let refused = state_of(context).take_refused();
+    for refusal in refused {
+        context.recorder.record(Event::Refused(refusal));
+    }
+}
+
+impl State {
+    fn take_refused(&mut self) -> Vec<RefusedAddress> {
+        let mut refused = std::mem::take(&mut self.refused);
+        refused.retain(|(address, _), _| !self.own.contains(address));
+        // A connection says more than the lookup before it.
+        let lookups_with_connection =
+            Vec::from_iter(refused.keys().filter_map(|(address, worker)| {
+                let Address::Host { name, port: Some(_) } = address else { return None };
+                Some((Address::host(name, None), worker.clone()))
+            }));
+        for lookup in &lookups_with_connection {
+            refused.remove(lookup);
+        }
+        refused.into_values().collect()
+    }
+}
+
+impl ProcessObserver {
+    /// A producer and a redriver do nothing else, and a relay gives no sign that it has started.
+    fn is_handling_events(&self, state: &State) -> bool {
+        match self.role {
+            Some(Role::Producer | Role::Redriver) => true,
+            Some(Role::Relay) => state.have_events_begun,
+            _ => state.have_events_begun && state.ready.contains(&self.process),
+        }
+    }
+
+    fn variable_with(&self, address: &Address) -> Option<UrlVariable> {
+        let inherited = std::env::vars_os().filter_map(|(name, value)| {
+            let name = name.into_string().ok().filter(|name| !self.env.contains_key(name))?;
+            Some((name, value.into_string().ok()?))
+        });
+        self.env.clone().into_iter().chain(inherited).find_map(|(name, url)| {
+            let (scheme, _) = url.split_once("://")?;
+            let is_scheme = scheme.chars().all(|c| c.is_ascii_alphanumeric() || "+:".contains(c));
+            let has_address = is_scheme && Address::of_url(&url)?.covers(address);
+            has_address.then(|| UrlVariable { name, scheme: scheme.to_ascii_lowercase() })
+        })
+    }
+}
+
+impl Observer for ProcessObserver {
+    fn note_refused(&self, address: &Address, program: &str, is_ignored: bool) {
+        let mut state = self.state.lock();
+        let during_events = self.is_handling_events(&state);
+        let key = (address.clone(), self.process.worker.clone());
+        if let Some(known) = state.refused.get_mut(&key) {
+            known.during_events |= during_events;
+            return;
+        }
+        let refusal = RefusedAddress {
+            address: address.to_string(),
+            worker: self.process.worker.clone(),
+            program: program.to_owned(),
+            during_events,
+            ignored: is_ignored,
+            variable: self.variable_with(address),
+        };
+        let is_alike =
+            |other: &&RefusedAddress| other.may_hide_effect() == refusal.may_hide_effect();
+        if state.refused.values().filter(is_alike).count() < MAX_ADDRESSES {
+            state.refused.insert(key, refusal);
+        }
+    }
+
+    fn note_own(&self, address: &Address) {
+        self.state.lock().own.insert(address.clone());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn observer(role: Role) -> ProcessObserver {
+        let url = String::from("postgresql://shop:PRIVATE@localhost:5433/shop");
+        ProcessObserver {
+            state: Arc::default(),
+            process: Process { worker: String::from("consumer"), incarnation: 2 },
+            role: Some(role),
+            env: BTreeMap::from([(String::from("LEDGER_URL"), url)]),
+        }
+    }
+
+    fn refuse(observer: &ProcessObserver, address: &str) {
+        observer.note_refused(&address.parse().expect("an address"), "python3", false);
+    }
+
+    fn recorded(observer: &ProcessObserver) -> Vec<(String, bool)> {
+        let refused = observer.state.lock().take_refused();
+        refused.into_iter().map(|one| (one.address, one.during_events)).collect()
+    }
+
+    #[test]
+    fn a_restarted_consumer_handles_events_only_once_it_is_ready() {
+        let observer = observer(Role::Consumer);
+        observer.state.lock().have_events_begun = true;
+        refuse(&observer, "config:1");
+        refuse(&observer, "pay:1");
+        observer.state.lock().ready.insert(observer.process.clone());
+        refuse(&observer, "pay:1");
+        let expected = [(String::from("config:1"), false), (String::from("pay:1"), true)];
+        assert_eq!(recorded(&observer), expected);
+    }
+
+    #[test]
+    fn neither_a_late_server_of_the_run_nor_the_lookup_before_a_connection_is_recorded() {
+        let observer = observer(Role::Producer);
+        for address in ["localhost:8080", "pay", "pay:443", "mail"] {
+            refuse(&observer, address);
+        }
+        observer.note_own(&Address::host("::1", Some(8080)));
+        let expected = [(String::from("mail"), true), (String::from("pay:443"), true)];
+        assert_eq!(recorded(&observer), expected);
+    }
+
+    #[test]
+    fn a_refusal_names_its_variable_without_the_value() {
+        let observer = observer(Role::Consumer);
+        refuse(&observer, "127.0.0.1:5433");
+        let refused = format!("{:?}", observer.state.lock().take_refused());
+        assert!(refused.contains("LEDGER_URL") && !refused.contains("PRIVATE"), "{refused}");
+    }
+}
