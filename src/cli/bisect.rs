@@ -64,5 +64,5 @@ pub(super) async fn run(arguments: BisectArguments) -> Result<u8, Error> {
         None if result.is_exact => exit::OK,
         None => exit::INCONCLUSIVE,
     };
-    Ok(output::print_result(&output::printable(&redact(&result.summary)), code))
+    Ok(output::print_result(&redact(&result.summary), code))
 }

@@ -10,6 +10,7 @@ use crate::drivers::pipeline::interrupt::is_interrupted;
 use crate::drivers::planning::worker_dirs::{self, WorkerManifests};
 use crate::drivers::vary::Search;
 use crate::evidence::secrets::redact;
+use crate::reports::ci_log::Syntax;
 
 pub(super) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
     let manifests = worker_dirs::manifests(&arguments.shared.workers, "--workers")?;
@@ -21,7 +22,7 @@ pub(super) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
         output::message(&format!("to run the suite yourself, set {}", service.secrets.join(", ")));
     }
     if arguments.print {
-        return Ok(output::print_result(&test.preview()?, exit::OK));
+        return Ok(output::print_as(Syntax::Json, &test.preview()?, exit::OK));
     }
     let _lock = test.workspace.lock()?;
     let ChaosResults { plan, run: finished } = test.run().await?;
@@ -44,7 +45,7 @@ async fn vary(arguments: &ChaosArguments, manifests: &WorkerManifests) -> Result
     let request = arguments.to_vary_request(manifests)?;
     let search = Search::new(&request, manifests)?;
     if arguments.print {
-        return Ok(output::print_result(&search.preview()?, exit::OK));
+        return Ok(output::print_as(Syntax::Json, &search.preview()?, exit::OK));
     }
     let summary = search.run().await?;
     let code = if is_interrupted() {
@@ -56,5 +57,5 @@ async fn vary(arguments: &ChaosArguments, manifests: &WorkerManifests) -> Result
     } else {
         exit::OK
     };
-    Ok(output::print_result(&output::printable(&redact(&summary.to_text())), code))
+    Ok(output::print_result(&redact(&summary.to_text()), code))
 }

@@ -292,15 +292,9 @@ pub fn main() -> u8 {
     let arguments = expanded.as_ref().map_or(&typed, |expanded| &expanded.arguments);
     let command = match parse_arguments(parser, arguments) {
         Ok(command) => command,
-        Err(error) => {
-            // clap also returns `--help` and `--version` as errors, which go to standard output.
-            let printed = error.print();
-            return if error.use_stderr() {
-                exit::USAGE
-            } else {
-                output::check_write(printed, exit::OK)
-            };
-        }
+        // clap also returns `--help` and `--version` as errors, which go to standard output.
+        Err(error) if !error.use_stderr() => return output::check_write(error.print(), exit::OK),
+        Err(error) => return output::report_error(Error::usage(error)),
     };
     init_logging();
     // `doctor` lists these problems with its other checks.

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use super::{exit, merge, output};
 use crate::evidence::source::HistorySource;
+use crate::reports::ci_log::Syntax;
 use crate::reports::client_comparison::{ClientComparison, ComparisonRow};
 use crate::reports::json;
 use crate::saved::combine;
@@ -56,12 +57,12 @@ pub fn compare(dirs: &[PathBuf], format: Format) -> u8 {
         return output::fail(exit::INCONCLUSIVE, "nothing to compare: no cell has a history");
     }
     let comparison = ClientComparison::from_rows(rows);
-    let text = match format {
-        Format::Text => Ok(comparison.text()),
-        Format::Markdown => Ok(comparison.markdown()),
-        Format::Json => json::to_pretty_string(&comparison),
+    let (syntax, text) = match format {
+        Format::Text => (Syntax::Text, Ok(comparison.text())),
+        Format::Markdown => (Syntax::Text, Ok(comparison.markdown())),
+        Format::Json => (Syntax::Json, json::to_pretty_string(&comparison)),
     };
-    output::print_comparison(text, code)
+    output::print_comparison(syntax, text, code)
 }
 
 /// The scenario, broker and row of each cell whose subject has a readable history.

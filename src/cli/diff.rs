@@ -10,6 +10,7 @@ use clap::{Args, ValueEnum};
 use super::{exit, output};
 use crate::drivers::pipeline::baseline::{BaselineReport, ComparedRun};
 use crate::plan::Plan;
+use crate::reports::ci_log::Syntax;
 use crate::reports::console::Style;
 use crate::reports::diff::{Aspect, Budget, Budgets, DiffOptions, Report, Verdict};
 use crate::reports::json;
@@ -69,13 +70,13 @@ pub fn diff(arguments: &Arguments) -> u8 {
     };
     let diff = old.diff(&new, &options);
     let default_format = if io::stdout().is_terminal() { Format::Text } else { Format::Markdown };
-    let text = match arguments.format.unwrap_or(default_format) {
-        Format::Text => Ok(diff.text(Style::for_stream(&io::stdout()))),
-        Format::Markdown => Ok(diff.markdown()),
-        Format::Json => json::to_pretty_string(&diff),
-        Format::Junit => diff.junit(),
+    let (syntax, text) = match arguments.format.unwrap_or(default_format) {
+        Format::Text => (Syntax::Text, Ok(diff.text(Style::for_stream(&io::stdout())))),
+        Format::Markdown => (Syntax::Text, Ok(diff.markdown())),
+        Format::Json => (Syntax::Json, json::to_pretty_string(&diff)),
+        Format::Junit => (Syntax::Xml, diff.junit()),
     };
-    output::print_comparison(text, exit_code(diff.verdict))
+    output::print_comparison(syntax, text, exit_code(diff.verdict))
 }
 
 fn exit_code(verdict: Verdict) -> u8 {

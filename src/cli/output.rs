@@ -9,15 +9,20 @@ use super::exit;
 use crate::drivers::Error;
 use crate::drivers::pipeline::{FinishedRun, progress};
 pub use crate::drivers::stderr::message;
-pub(super) use crate::drivers::stderr::printable;
 use crate::reports::RunDetails;
+use crate::reports::ci_log::{Syntax, escape_commands};
 use crate::reports::console::{self, Style};
 use crate::suite::Problem;
 use crate::verdict::RunReport;
 
 /// Prints a result. Returns `code`, made at least inconclusive if the write fails.
 pub fn print_result(text: &str, code: u8) -> u8 {
-    let text = text.trim_end_matches('\n');
+    print_as(Syntax::Text, text, code)
+}
+
+/// Like [`print_result`], for any syntax. The commands of CI systems are escaped.
+pub(super) fn print_as(syntax: Syntax, text: &str, code: u8) -> u8 {
+    let text = escape_commands(text.trim_end_matches('\n'), syntax);
     let mut out = io::stdout().lock();
     // An error in the implicit flush at process exit would go unnoticed.
     let written = writeln!(out, "{text}").and_then(|()| out.flush());
@@ -27,7 +32,7 @@ pub fn print_result(text: &str, code: u8) -> u8 {
 /// Prints a JSON document, or its serialisation error. `name` identifies it in that error.
 pub fn print_json(name: &str, json: serde_json::Result<String>) -> u8 {
     match json {
-        Ok(text) => print_result(&text, exit::OK),
+        Ok(text) => print_as(Syntax::Json, &text, exit::OK),
         Err(error) => {
             fail(exit::INCONCLUSIVE, format!("the {name} cannot be written as JSON: {error}"))
         }
@@ -35,9 +40,9 @@ pub fn print_json(name: &str, json: serde_json::Result<String>) -> u8 {
 }
 
 /// Prints the result of `diff` or `compare`, or its rendering error.
-pub(super) fn print_comparison(rendered: io::Result<String>, code: u8) -> u8 {
+pub(super) fn print_comparison(syntax: Syntax, rendered: io::Result<String>, code: u8) -> u8 {
     match rendered {
-        Ok(text) => print_result(&text, code),
+        Ok(text) => print_as(syntax, &text, code),
         Err(error) => fail(exit::INCONCLUSIVE, format!("cannot write the comparison: {error}")),
     }
 }

@@ -3,6 +3,7 @@
 
 use std::io::{self, Write};
 
+use super::output;
 use crate::drivers::planning::secrets::REDACTION_VARIABLE;
 use crate::evidence::secrets;
 use crate::names::encoding::decode;
@@ -37,7 +38,7 @@ pub(super) struct RedactedStderr;
 
 impl Write for RedactedStderr {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        io::stderr().write_all(secrets::redact(&String::from_utf8_lossy(bytes)).as_bytes())?;
+        output::message(&String::from_utf8_lossy(bytes));
         Ok(bytes.len())
     }
 

@@ -13,6 +13,7 @@ use crate::drivers::planning::worker_dirs::{self, WORKERS_DIR, manifest_paths};
 use crate::drivers::planning::{defaults, load};
 use crate::names::ServerKind;
 use crate::plan;
+use crate::reports::ci_log::Syntax;
 use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
@@ -109,8 +110,13 @@ pub fn run(arguments: &Arguments, ci: CiSystem) -> u8 {
     let mut code = if validation.problems.iter().any(is_fatal) { exit::USAGE } else { exit::OK };
     for format in formats {
         let text = validation.render(format);
+        let syntax = match format {
+            MessageFormat::Human => Syntax::Text,
+            MessageFormat::Json => Syntax::Json,
+            MessageFormat::Github => Syntax::GithubAnnotations,
+        };
         if !text.is_empty() {
-            code = output::print_result(&text, code);
+            code = output::print_as(syntax, &text, code);
         }
     }
     code

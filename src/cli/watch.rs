@@ -130,5 +130,5 @@ fn list(files: &BTreeSet<PathBuf>) -> String {
     if files.len() > MAX_LISTED_FILES {
         text += &format!(" and {} more", files.len() - MAX_LISTED_FILES);
     }
-    output::printable(&text)
+    text
 }

@@ -6,13 +6,15 @@ use std::io::{self, Write};
 use super::pipeline::options::{ProgressOutput, RunOptions};
 use crate::env::round::PerRound;
 use crate::evidence::secrets::redact;
+use crate::reports::ci_log::{Syntax, escape_commands};
 use crate::suite::Problem;
 
 static WARNINGS: PerRound<BTreeSet<String>> = PerRound::new(BTreeSet::new());
 
-/// Prints a message, with secrets redacted.
+/// Prints a message, with secrets redacted and the commands of CI systems escaped.
 pub fn message(text: &str) {
-    let _ = writeln!(io::stderr().lock(), "{}", redact(text.trim_end_matches('\n')));
+    let text = escape_commands(&redact(text.trim_end_matches('\n')), Syntax::Text);
+    let _ = writeln!(io::stderr().lock(), "{text}");
 }
 
 /// Prints a message, unless `--quiet` is set.
@@ -37,9 +39,4 @@ pub(super) fn problems(problems: &[Problem]) {
             message(&problem.rendered);
         }
     }
-}
-
-/// Replaces control characters other than newlines with spaces.
-pub(crate) fn printable(text: &str) -> String {
-    text.replace(|c: char| c.is_control() && c != '\n', " ")
 }

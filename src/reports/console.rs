@@ -39,14 +39,19 @@ impl Style {
         if use_colour { Self::Coloured } else { Self::Plain }
     }
 
+    /// The ANSI code of an outcome's colour.
+    pub(super) fn colour_code(outcome: Outcome) -> &'static str {
+        match outcome {
+            Outcome::Fail => "31",
+            Outcome::Inconclusive => "33",
+            Outcome::Known => "36",
+            Outcome::Unsupported => "90",
+            Outcome::Pass => "32",
+        }
+    }
+
     pub(super) fn paint(self, outcome: Outcome, text: &str) -> String {
-        let ansi_code = match outcome {
-            Outcome::Fail => 31,
-            Outcome::Inconclusive => 33,
-            Outcome::Known => 36,
-            Outcome::Unsupported => 90,
-            Outcome::Pass => 32,
-        };
+        let ansi_code = Self::colour_code(outcome);
         match self {
             Self::Plain => text.to_owned(),
             Self::Coloured => format!("\u{1b}[{ansi_code}m{text}\u{1b}[0m"),

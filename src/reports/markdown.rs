@@ -5,6 +5,7 @@ mod service;
 
 use std::collections::BTreeSet;
 
+use super::ci_log::{Syntax, escape_commands};
 use super::wording::{self, format_seconds};
 use super::{
     Diagnostics, control_kinds, crash_map, long_runs, notices, server_config, text, upgrade_steps,
@@ -57,7 +58,8 @@ pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> Stri
         parts.extend(section("Workers", report.run.workers.iter().map(worker_usage).collect()));
     }
     parts.push(evidence(report));
-    parts.join("\n\n") + "\n"
+    // A job may print the file.
+    escape_commands(&parts.join("\n\n"), Syntax::Text) + "\n"
 }
 
 /// `None` if the section would be empty.

@@ -13,6 +13,7 @@ use crate::verdict::series::TimeSeries;
 
 mod broker_errors;
 pub(crate) mod cell_progress;
+pub(crate) mod ci_log;
 pub mod client_comparison;
 pub mod conformance;
 pub mod console;

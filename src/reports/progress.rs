@@ -12,6 +12,7 @@ use std::time::Duration;
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 
 use super::cell_progress::CellVerdict;
+use super::ci_log::{Syntax, escape_commands};
 use super::console::Style;
 use super::long_runs::format_clock;
 use super::status::UnitStatus;
@@ -208,8 +209,9 @@ impl Progress {
         self.show_as(event, Some(event.line()));
     }
 
-    /// `line` is already escaped. Without one, the event only moves the progress bars.
+    /// `line` is already redacted. Without one, the event only moves the progress bars.
     pub(crate) fn show_as(&self, event: &ProgressEvent, line: Option<String>) {
+        let line = line.map(|line| escape_commands(&line, Syntax::Text));
         let is_transient =
             matches!(event, ProgressEvent::UnitStatus { status, .. } if !status.is_logged());
         match &mut *self.lock() {
@@ -300,7 +302,9 @@ impl TerminalBars {
                 self.remove_spinner(name);
                 line
             }
-            ProgressEvent::CellJudged { verdict } => Some(verdict.line(self.style)),
+            ProgressEvent::CellJudged { verdict } => {
+                Some(escape_commands(&verdict.line(self.style), Syntax::Text))
+            }
             _ => line,
         };
         if let Some(printed) = printed {

@@ -6,6 +6,7 @@ pub mod output_dirs;
 mod against;
 mod bisect;
 mod chaos;
+mod ci_logs;
 mod cluster;
 mod coverage;
 mod diff;

@@ -102,6 +102,6 @@ impl Target {
 
     /// Prints progress, which can quote a client's error.
     pub(super) fn note(&self, text: &str) {
-        stderr::progress(&self.workspace.options, &stderr::printable(text));
+        stderr::progress(&self.workspace.options, text);
     }
 }
