@@ -1,13 +1,16 @@
 //! Defines the command line with clap, and dispatches each subcommand to its module.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
 use clap::builder::Resettable;
 use clap::{Arg, CommandFactory, FromArgMatches, Parser, Subcommand};
 use tracing_subscriber::EnvFilter;
 
-use super::arguments::{WORKERS_VARIABLE, command_line, path_or_built_in};
+use super::arguments::{
+    IMAGES_VARIABLE, WORKERS_VARIABLE, command_line, images_variable_problem, option_value,
+    path_or_built_in,
+};
 use super::explain::Explanations;
 use super::redaction::{RedactedStderr, load_redaction_patterns};
 use super::run_options::{self, RunArguments};
@@ -211,6 +214,7 @@ enum Command {
         selection: SelectionArguments,
         /// Choose the source of server images.
         #[arg(long, value_enum, default_value = "auto")]
+        #[arg(env = IMAGES_VARIABLE, hide_env_values = true)]
         images: ImageChoice,
         #[command(flatten)]
         action: images::ImageAction,
@@ -253,19 +257,38 @@ pub fn definition() -> clap::Command {
     super::help::arrange(Cli::command().mut_subcommands(run_options::add_verbose_flag))
 }
 
-/// An empty `ACKPROOF_WORKERS` counts as unset, like every other variable.
+/// An empty variable counts as unset. An invalid one is left to [`check_images_variable`], because
+/// clap's error would name only the option.
 pub(super) fn parser() -> clap::Command {
-    let is_empty = std::env::var_os(WORKERS_VARIABLE).is_some_and(|value| value.is_empty());
-    let ignore_empty_variable = |argument: Arg| match argument.get_env() {
-        Some(name) if is_empty && name == WORKERS_VARIABLE => argument.env(Resettable::Reset),
-        _ => argument,
+    let is_unusable = |name: &OsStr| {
+        std::env::var_os(name).is_some_and(|value| value.is_empty())
+            || (name == IMAGES_VARIABLE && images_variable_problem().is_some())
     };
-    definition().mut_subcommands(|command| command.mut_args(ignore_empty_variable))
+    let ignore_unusable_variable = |argument: Arg| {
+        if argument.get_env().is_some_and(is_unusable) {
+            argument.env(Resettable::Reset)
+        } else {
+            argument
+        }
+    };
+    definition().mut_subcommands(|command| command.mut_args(ignore_unusable_variable))
+}
+
+/// Fails if the subcommand would take `--images` from an invalid variable.
+fn check_images_variable(parser: &clap::Command, typed: &[OsString]) -> Result<(), Error> {
+    let subcommand = typed.get(1).and_then(|name| parser.find_subcommand(name));
+    let mut options = subcommand.into_iter().flat_map(clap::Command::get_arguments);
+    let reads_variable = options.any(|option| option.get_long() == Some("images"))
+        && option_value(typed, "--images").is_none();
+    match images_variable_problem() {
+        Some(problem) if reads_variable => Err(Error::Environment(vec![problem])),
+        _ => Ok(()),
+    }
 }
 
 /// Also applies `--verbose`.
-fn parse_arguments(parser: clap::Command, arguments: &[OsString]) -> Result<Command, clap::Error> {
-    let matches = parser.try_get_matches_from(arguments)?;
+fn parse_arguments(parser: &clap::Command, arguments: &[OsString]) -> Result<Command, clap::Error> {
+    let matches = parser.clone().try_get_matches_from(arguments)?;
     progress::set_verbose(run_options::is_verbose(&matches));
     Ok(Cli::from_arg_matches(&matches)?.command)
 }
@@ -290,12 +313,15 @@ pub fn main() -> u8 {
         Err(problems) => return report_service_file(&problems),
     };
     let arguments = expanded.as_ref().map_or(&typed, |expanded| &expanded.arguments);
-    let command = match parse_arguments(parser, arguments) {
+    let command = match parse_arguments(&parser, arguments) {
         Ok(command) => command,
         // clap also returns `--help` and `--version` as errors, which go to standard output.
         Err(error) if !error.use_stderr() => return output::check_write(error.print(), exit::OK),
         Err(error) => return output::report_error(Error::usage(error)),
     };
+    if let Err(error) = check_images_variable(&parser, &typed) {
+        return output::report_error(error);
+    }
     init_logging();
     // `doctor` lists these problems with its other checks.
     if let Err(problems) = load_redaction_patterns()

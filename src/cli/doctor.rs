@@ -6,6 +6,7 @@ use std::process::Command;
 
 use nix::unistd::{AccessFlags, access};
 
+use super::arguments::images_variable_problem;
 use super::redaction::load_redaction_patterns;
 use super::{exit, init, output, service_file};
 use crate::checks::format_count;
@@ -40,6 +41,7 @@ pub async fn doctor(workers: &Path) -> u8 {
     }
     let mut problems = load_redaction_patterns().err().unwrap_or_default();
     problems.extend(ServerSettings::from_environment().err().unwrap_or_default());
+    problems.extend(images_variable_problem());
     if problems.is_empty() {
         record("environment variables", Ok("valid".into()));
     }

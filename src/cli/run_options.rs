@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command};
 
-use super::arguments::one_or_more;
+use super::arguments::{IMAGES_VARIABLE, one_or_more};
 use crate::containers::image::ImageChoice;
 use crate::drivers::pipeline::options::{KnownDeviations, OnFailure, ProgressOutput, RunOptions};
 use crate::env::run_lock::Keep;
@@ -28,6 +28,7 @@ pub struct RunArguments {
 pub struct ExecutionArguments {
     /// Choose the source of server images.
     #[arg(long, value_enum, default_value = "auto")]
+    #[arg(env = IMAGES_VARIABLE, hide_env_values = true)]
     images: ImageChoice,
     /// Keep containers and volumes after the run. Remove them with `ackproof clean --all`.
     #[arg(long)]

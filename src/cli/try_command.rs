@@ -35,7 +35,7 @@ use clap::{ArgMatches, Args, FromArgMatches};
 pub(super) use self::http_options::HttpOptionError;
 pub(super) use self::loop_arguments::LoopArguments;
 pub(super) use self::service_options::ServiceOptions;
-use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
+use super::arguments::{IMAGES_VARIABLE, WORKERS_VARIABLE, path_or_built_in};
 use super::option_error::OptionError;
 use super::{exit, output};
 use crate::containers::image::ImageChoice;
@@ -83,6 +83,7 @@ pub struct TryArguments {
     pub workers: PathBuf,
     /// Choose the source of server images.
     #[arg(long, value_enum, default_value = "auto")]
+    #[arg(env = IMAGES_VARIABLE, hide_env_values = true)]
     pub images: ImageChoice,
     /// Print only the result, without progress.
     #[arg(long)]

@@ -11,6 +11,7 @@ use tempfile::TempDir;
 
 use super::option_rows::{NEEDS_SERVERS, ROWS, Row, SHARED, TEST_STUB};
 use super::output_dirs::{NO_ENGINE, files_below, judged_run, read_json, without_engine};
+use crate::binary::run_with_env;
 use crate::run_fixture::RunFixture;
 
 const ONE_CELL: &str = "id(redrive/interrupted@kafka*)";
@@ -198,6 +199,32 @@ fn quiet_run_prints_only_its_result() {
     let dir = quiet.out_dir.path().to_str().unwrap();
     let rerun = without_engine(&["rerun", dir, "--quiet", "--out", dir]);
     assert!(!rerun.stderr.contains("plan: "), "{}", rerun.stderr);
+}
+
+#[test]
+fn images_default_to_the_variable() {
+    let chaos = |variable: &str, flags: &[&str]| {
+        let dir = tempfile::tempdir().unwrap();
+        let command = ["chaos", "--broker", "kafka", "--dir", dir.path().to_str().unwrap()];
+        let variables = [NO_ENGINE, ("ACKPROOF_IMAGES", variable)];
+        (run_with_env(&[&command[..], flags].concat(), &variables), dir)
+    };
+    for (variable, flags, expected) in [
+        ("local", &[][..], Some("local")),
+        ("local", &["--images=upstream"][..], Some("upstream")),
+        ("locale", &["--images", "local"][..], Some("local")),
+        ("", &[][..], None),
+    ] {
+        let (output, dir) = chaos(variable, flags);
+        output.expect_exit_code(3);
+        let record = read_json(&dir.path().join("out/run.json"));
+        let words = record["command"].as_array().unwrap();
+        let source = words.iter().skip_while(|word| word.as_str() != Some("--images")).nth(1);
+        assert_eq!(source.and_then(|word| word.as_str()), expected, "{variable} {flags:?}");
+    }
+    let (refused, _dir) = chaos("locale", &[]);
+    let message = r#"ACKPROOF_IMAGES="locale": expected auto, upstream or local"#;
+    assert!(refused.expect_exit_code(2).stderr.contains(message), "{}", refused.stderr);
 }
 
 /// These run hundreds of commands.
