@@ -36,7 +36,8 @@ test_server() {
   [ $# = 2 ] || options=("${@:3}")
   [ "$kind" = pins ] || server_options=(--cluster "$server_file")
   "$ackproof" run "${server_options[@]}" --out "$out" "${options[@]}" 2>&1 | tee "$log" || status=$?
-  if [ -f "$out/report.json" ]; then
+  # A folder with a conformance report is refused with 2, and keeps its earlier run.
+  if [ "$status" != 2 ] && [ -f "$out/report.json" ]; then
     "$ackproof" report conformance "$out" --implementation "$implementation" ||
       fail "cannot write the conformance report"
     "$ackproof" verify "$out/conformance.yaml" || fail "the conformance report does not verify"

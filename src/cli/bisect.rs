@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::run_options::ExecutionArguments;
 use super::selection::{PlanArguments, SelectionArguments};
-use super::{exit, output};
+use super::{exit, output, run_reports};
 use crate::drivers::Error;
 use crate::drivers::bisect::{self, BisectRequest};
 use crate::evidence::secrets::redact;
@@ -59,10 +59,13 @@ pub(super) async fn run(arguments: BisectArguments) -> Result<u8, Error> {
     let options = arguments.execution.into_run_options(arguments.out);
     let request = BisectRequest { name, good, bad, versions, max_runs, selection, options };
     let result = bisect::run(&request).await?;
+    let cause = result.error.as_ref().map(|error| run_reports::describe(error) + "\n\n");
     let code = match result.error {
         Some(error) => output::report_error(error),
         None if result.is_exact => exit::OK,
         None => exit::INCONCLUSIVE,
     };
+    let outcome = cause.unwrap_or_default() + &result.summary;
+    run_reports::write_outcome(&request.options.out, code, &outcome);
     Ok(output::print_result(&redact(&result.summary), code))
 }

@@ -3,7 +3,7 @@
 mod options;
 
 pub(super) use self::options::ChaosArguments;
-use super::{exit, output};
+use super::{exit, output, run_reports};
 use crate::drivers::Error;
 use crate::drivers::chaos::ChaosResults;
 use crate::drivers::pipeline::interrupt::is_interrupted;
@@ -57,5 +57,7 @@ async fn vary(arguments: &ChaosArguments, manifests: &WorkerManifests) -> Result
     } else {
         exit::OK
     };
-    Ok(output::print_result(&redact(&summary.to_text()), code))
+    let text = summary.to_text();
+    run_reports::write_outcome(&request.workspace.dir, code, &text);
+    Ok(output::print_result(&redact(&text), code))
 }

@@ -14,6 +14,7 @@ use super::arguments::{
 use super::explain::Explanations;
 use super::redaction::{RedactedStderr, load_redaction_patterns};
 use super::run_options::{self, RunArguments};
+use super::run_reports::{self, RunReports};
 use super::selection::{PlanArguments, SelectionArguments};
 use super::service_file::{self, FileArguments};
 use super::{
@@ -293,14 +294,6 @@ fn parse_arguments(parser: &clap::Command, arguments: &[OsString]) -> Result<Com
     Ok(Cli::from_arg_matches(&matches)?.command)
 }
 
-/// The problems quote lines of the file, which the user's redaction patterns must cover.
-fn report_service_file(problems: &[Problem]) -> u8 {
-    match load_redaction_patterns() {
-        Ok(()) => output::report_problems(problems),
-        Err(invalid_patterns) => output::report_invalid_variables(&invalid_patterns),
-    }
-}
-
 /// Parses the arguments, runs the subcommand and returns the exit code.
 pub fn main() -> u8 {
     if let Some(is_clean) = reaper::run_if_reaper() {
@@ -308,42 +301,61 @@ pub fn main() -> u8 {
     }
     let parser = parser();
     let typed: Vec<OsString> = std::env::args_os().collect();
+    // Errors quote arguments and lines of files, which the user's patterns must cover.
+    let patterns = load_redaction_patterns().map_err(Error::Environment);
     let expanded = match service_file::expand(&parser, &typed, Path::new("")) {
         Ok(expanded) => expanded,
-        Err(problems) => return report_service_file(&problems),
+        Err(problems) => {
+            let error = patterns.err().unwrap_or(Error::Problems(problems));
+            return run_reports::reject_service_file(&parser, &typed, error);
+        }
     };
     let arguments = expanded.as_ref().map_or(&typed, |expanded| &expanded.arguments);
     let command = match parse_arguments(&parser, arguments) {
         Ok(command) => command,
         // clap also returns `--help` and `--version` as errors, which go to standard output.
         Err(error) if !error.use_stderr() => return output::check_write(error.print(), exit::OK),
-        Err(error) => return output::report_error(Error::usage(error)),
+        Err(error) => {
+            let error = patterns.err().unwrap_or_else(|| Error::usage(error));
+            return run_reports::reject_command_line(&parser, &typed, error);
+        }
     };
-    if let Err(error) = check_images_variable(&parser, &typed) {
-        return output::report_error(error);
-    }
     init_logging();
+    let reports = match start_reports(&parser, arguments, &command) {
+        Ok(reports) => reports,
+        Err(error) => return output::report_error(error),
+    };
     // `doctor` lists these problems with its other checks.
-    if let Err(problems) = load_redaction_patterns()
+    if let Err(error) = patterns.and_then(|()| check_images_variable(&parser, &typed))
         && !matches!(command, Command::Doctor { .. })
     {
-        return output::report_invalid_variables(&problems);
+        return reports.end(Err(error));
     }
     if let Some(expanded) = &expanded {
         try_command::disable_prompts();
         expanded.announce();
     }
-    let report_error = |error: Error| match &expanded {
-        Some(expanded) => output::report_error(expanded.locate(error)),
-        None => output::report_error(error),
-    };
     let mut builder = tokio::runtime::Builder::new_multi_thread();
-    match builder.enable_all().thread_stack_size(STACK_BYTES).build() {
-        Ok(runtime) => run_on(runtime, command).unwrap_or_else(report_error),
-        Err(error) => {
-            output::fail(exit::INCONCLUSIVE, format!("cannot start the runtime: {error}"))
-        }
+    let result = match builder.enable_all().thread_stack_size(STACK_BYTES).build() {
+        Ok(runtime) => run_on(runtime, command),
+        Err(error) => Err(Error::Inconclusive(format!("cannot start the runtime: {error}"))),
+    };
+    reports.end(result.map_err(|error| match &expanded {
+        Some(expanded) => expanded.locate(error),
+        None => error,
+    }))
+}
+
+/// `rerun` must not set aside the run that it reads.
+fn start_reports(
+    parser: &clap::Command,
+    arguments: &[OsString],
+    command: &Command,
+) -> Result<RunReports, Error> {
+    if let Command::Rerun { dir, out, .. } = command {
+        rerun::check_directories(dir, out)?;
     }
+    RunReports::start(parser, arguments)
 }
 
 fn run_on(runtime: tokio::runtime::Runtime, command: Command) -> Result<u8, Error> {
@@ -374,18 +386,16 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
             let (runnable, lock_file) = selection.into_selection(planning).plan_for_run().await?;
             let lock = locked.then_some(lock_file);
             let options = RunOptions { lock, baseline, ..running.into_run_options(out) };
-            run::run_if_comparable(&options, command_line(), &runnable).await
+            run::run_if_comparable(&options, command_line(), &runnable).await?
         }
         Command::Rerun { dir, workers, out, running } => {
-            rerun::rerun(&dir, &workers, running.into_run_options(out)).await
+            rerun::rerun(&dir, &workers, running.into_run_options(out)).await?
         }
-        Command::Try { arguments, looping, .. } if looping.watch => {
-            watch::run(&parser(), &arguments.dir).await?
-        }
+        Command::Try { looping, .. } if looping.watch => watch::run(&parser()).await?,
         Command::Try { arguments, service, looping, .. } => {
             try_command::run_with(&arguments, &service, &looping, None).await?
         }
-        Command::Sweep(arguments) => sweep::sweep(arguments, command_line()).await,
+        Command::Sweep(arguments) => sweep::sweep(arguments, command_line()).await?,
         Command::Bisect(arguments) => bisect::run(*arguments).await?,
         Command::Chaos { options, .. } => chaos::run(&options).await?,
         Command::Judge { dir } => judge::judge(&dir),

@@ -5,8 +5,9 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use super::{exit, output};
-use crate::drivers::pipeline::{output_dir, output_files};
+use super::{exit, output, run_reports};
+use crate::drivers::pipeline::directory_lock::DirectoryLock;
+use crate::drivers::pipeline::{output_dir, output_files, previous_run};
 use crate::evidence::limits::checked_file_size;
 use crate::names::Outcome;
 use crate::plan::Cell;
@@ -22,12 +23,32 @@ const STAGING: &str = ".ackproof-copy";
 
 /// Merges the parts and writes their evidence and the reports into `out`.
 pub fn merge(dirs: &[PathBuf], out: &Path) -> u8 {
+    if let Err(error) = output_dir::refuse_conformance_report(out) {
+        return output::fail(exit::USAGE, format!("cannot merge: {error}"));
+    }
     match write_merged_run(dirs, out) {
         Ok((run, details)) => {
             require_shards(out, &run, output::print_report(&run.report, &details, out))
         }
-        Err(error) => output::fail(exit::USAGE, format!("cannot merge: {error}")),
+        Err(error) => {
+            let message = format!("cannot merge: {error}");
+            if let Err(error) = replace_earlier_reports(out, &message) {
+                output::message(&format!("cannot replace the earlier reports: {error}"));
+            }
+            output::fail(exit::USAGE, message)
+        }
     }
+}
+
+/// Puts an error in place of the reports of an earlier merge. Its evidence stays, for `judge`.
+fn replace_earlier_reports(out: &Path, message: &str) -> io::Result<()> {
+    if !is_merged(out) || MergeIndex::read(out).is_err() {
+        return Ok(());
+    }
+    // Otherwise the reports belong to another command.
+    let Ok(_lock) = DirectoryLock::acquire(out) else { return Ok(()) };
+    output_files::remove(out, &output_files::documents(out))?;
+    output_dir::write_result(out, &run_reports::outcome(exit::USAGE, message))
 }
 
 /// Prints the shards that a merged run lacks, which make a success inconclusive.
@@ -53,7 +74,7 @@ fn write_merged_run(
     dirs: &[PathBuf],
     out: &Path,
 ) -> Result<(SavedRun, RunDetails), Box<dyn Error>> {
-    if out.join(PLAN_FILE).exists() {
+    if out.join(PLAN_FILE).exists() || previous_run::find(out).is_some() {
         let out = out.display();
         return Err(format!("{out} already contains a run; use a different --out").into());
     }

@@ -31,6 +31,7 @@ pub mod report;
 pub mod rerun;
 pub mod run;
 pub mod run_options;
+mod run_reports;
 pub mod schema;
 mod selection;
 mod service_file;

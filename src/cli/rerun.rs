@@ -7,12 +7,15 @@ use std::path::{Path, PathBuf};
 use super::run::run_plan;
 use super::{exit, merge, output};
 use crate::checks::format_count;
+use crate::drivers::Error;
 use crate::drivers::pipeline::options::{KnownDeviations, RunOptions};
+use crate::drivers::pipeline::previous_run;
 use crate::drivers::planning::defaults::Suites;
 use crate::drivers::planning::worker_dirs::{self, WorkerManifests};
 use crate::drivers::planning::{RunnablePlan, client_pins, secrets};
 use crate::names::Outcome;
 use crate::plan::{Plan, Unit, ignored_options};
+use crate::saved::EvidenceError;
 use crate::saved::parts::SavedRun;
 use crate::suite::Problem;
 use crate::suite::manifest::WorkerManifest;
@@ -20,37 +23,52 @@ use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
 use crate::verdict::command::{shell_line, shell_quote, without_selection_options};
 
-/// Reruns cells of the run in `dir`, prints the results and returns the exit code.
-pub async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> u8 {
-    if real_path(dir) == real_path(&options.out) {
-        let message = "--out would overwrite the earlier run; use a different directory";
-        return output::fail(exit::USAGE, message);
+/// Fails if the new run would replace the one that it repeats.
+pub(super) fn check_directories(dir: &Path, out: &Path) -> Result<(), Error> {
+    let (dir, out) = (real_path(dir), real_path(out));
+    if dir == out || dir == out.join(previous_run::KEPT) || out == dir.join(previous_run::KEPT) {
+        return Err(Error::usage(
+            "--out would overwrite the earlier run; use a different directory",
+        ));
     }
-    let earlier = match SavedRun::load(dir) {
-        Ok(earlier) => earlier,
-        Err(error) => return output::fail(exit::USAGE, format!("cannot rerun: {error}")),
-    };
+    Ok(())
+}
+
+/// The run in `dir` and its directory. If that run has no result, the failures of the one before it
+/// are still open, and come first.
+fn load_earlier(dir: &Path) -> Result<(SavedRun, PathBuf), EvidenceError> {
+    if let Some(kept) = previous_run::find(dir)
+        && let Ok(previous) = SavedRun::load(&kept)
+        && !cells_to_rerun(&previous).is_empty()
+    {
+        output::message(&format!("the last run has no result; using {}", kept.display()));
+        return Ok((previous, kept));
+    }
+    Ok((SavedRun::load(dir)?, dir.to_owned()))
+}
+
+fn cells_to_rerun(run: &SavedRun) -> BTreeSet<String> {
+    let cells = run.report.cells.iter();
+    let open = cells.filter(|cell| matches!(cell.outcome, Outcome::Fail | Outcome::Inconclusive));
+    open.map(|cell| cell.id.clone()).collect()
+}
+
+/// Reruns cells of the run in `dir`, prints the results and returns the exit code.
+pub(super) async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> Result<u8, Error> {
+    let (earlier, dir) =
+        load_earlier(dir).map_err(|error| Error::Usage(format!("cannot rerun: {error}")))?;
+    let dir = dir.as_path();
     let report = &earlier.report;
-    let cells: BTreeSet<String> = report
-        .cells
-        .iter()
-        .filter(|cell| matches!(cell.outcome, Outcome::Fail | Outcome::Inconclusive))
-        .map(|cell| cell.id.clone())
-        .collect();
+    let cells = cells_to_rerun(&earlier);
     let total = format_count(report.cells.len() as u64, "cell");
     if cells.is_empty() {
         let path = dir.display();
         output::message(&format!("nothing failed or was inconclusive in {path} ({total})"));
-        return merge::require_complete(dir, &earlier, exit::OK);
+        return Ok(merge::require_complete(dir, &earlier, exit::OK));
     }
-    let mut plan = match complete_plan(&earlier, &cells) {
-        Ok(plan) => plan,
-        Err(reason) => return output::fail(exit::USAGE, format!("cannot rerun: {reason}")),
-    };
-    let manifests = match manifests_for(&plan, workers, &report.run.command) {
-        Ok(manifests) => manifests,
-        Err(problems) => return output::report_problems(&problems),
-    };
+    let mut plan = complete_plan(&earlier, &cells)
+        .map_err(|reason| Error::Usage(format!("cannot rerun: {reason}")))?;
+    let manifests = manifests_for(&plan, workers, &report.run.command)?;
     let available: Vec<&WorkerManifest> = manifests.iter().map(|(manifest, _)| manifest).collect();
     for warning in ignored_options::remove(&mut plan, &available) {
         output::message(&warning);
@@ -62,13 +80,13 @@ pub async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> u8 {
         shell_line(&command)
     ));
     drop(earlier);
-    let code = run_plan(&options, command, &RunnablePlan { plan, manifests }, None).await;
+    let code = run_plan(&options, command, &RunnablePlan { plan, manifests }, None).await?;
     if matches!(code, exit::OK | exit::FAILED) {
         let dirs =
             [dir, options.out.as_path()].map(|dir| shell_quote(&dir.to_string_lossy())).join(" ");
         output::message(&format!("for one result of all cells: ackproof report merge {dirs}"));
     }
-    code
+    Ok(code)
 }
 
 /// The saved plan of these cells, with the messages and variables that only the suites have.

@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use super::{exit, output};
+use super::output;
+use crate::drivers::Error;
 use crate::drivers::pipeline::Pipeline;
 use crate::drivers::pipeline::options::RunOptions;
 use crate::drivers::pipeline::stages::SecondStage;
@@ -26,7 +27,9 @@ pub struct RunRequest {
 pub async fn run(run_request: RunRequest) -> u8 {
     let RunRequest { paths, workers, request, manner: options, command } = run_request;
     match planning::plan_files(&paths, &workers, request) {
-        Ok(runnable) => run_if_comparable(&options, command, &runnable).await,
+        Ok(runnable) => run_if_comparable(&options, command, &runnable)
+            .await
+            .unwrap_or_else(output::report_error),
         Err(problems) => output::report_problems(&problems),
     }
 }
@@ -36,34 +39,29 @@ pub(super) async fn run_if_comparable(
     options: &RunOptions,
     command: Vec<String>,
     runnable: &RunnablePlan,
-) -> u8 {
+) -> Result<u8, Error> {
     if let Some(baseline) = &options.baseline
         && let Err(reason) = baseline.check_comparable(&runnable.plan)
     {
-        return output::fail(exit::INCONCLUSIVE, reason);
+        return Err(Error::Inconclusive(reason));
     }
     run_plan(options, command, runnable, None).await
 }
 
 /// Runs a plan, prints the results and returns the exit code.
-pub async fn run_plan(
+pub(super) async fn run_plan(
     options: &RunOptions,
     command: Vec<String>,
     runnable: &RunnablePlan,
     second_stage: Option<SecondStage>,
-) -> u8 {
+) -> Result<u8, Error> {
     let extend_plan = second_stage.map(SecondStage::into_extender);
     let pipeline = Pipeline { extend_plan, ..Pipeline::new(runnable, options, command) };
-    let finished = match pipeline.with_witness_runs().run().await {
-        Ok(finished) => finished,
-        Err(error) => return output::report_error(error),
-    };
+    let finished = pipeline.with_witness_runs().run().await?;
     let code = output::print_run(&finished);
-    let Some(baseline) = &options.baseline else { return code };
-    match saved::read_plan(&finished.dir) {
-        Ok(plan) => baseline.compare_planned(&finished.report, Some(&plan), code),
-        Err(error) => {
-            output::fail(exit::INCONCLUSIVE, format!("cannot compare with the baseline: {error}"))
-        }
-    }
+    let Some(baseline) = &options.baseline else { return Ok(code) };
+    let plan = saved::read_plan(&finished.dir).map_err(|error| {
+        Error::Inconclusive(format!("cannot compare with the baseline: {error}"))
+    })?;
+    Ok(baseline.compare_planned(&finished.report, Some(&plan), code))
 }

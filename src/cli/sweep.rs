@@ -9,6 +9,7 @@ use super::command::Broker;
 use super::output;
 use super::run_options::ExecutionArguments;
 use crate::crash::SweepMode;
+use crate::drivers::Error;
 use crate::drivers::sweep::Sweep;
 use crate::names::BrokerKind;
 use crate::plan::Request;
@@ -53,7 +54,7 @@ pub struct SweepArguments {
 }
 
 /// Runs the sweep, prints the results and returns the exit code. Reports show `command`.
-pub async fn sweep(arguments: SweepArguments, command: Vec<String>) -> u8 {
+pub(super) async fn sweep(arguments: SweepArguments, command: Vec<String>) -> Result<u8, Error> {
     let sweep = Sweep {
         suite: arguments.suite,
         worker: arguments.worker,
@@ -68,8 +69,5 @@ pub async fn sweep(arguments: SweepArguments, command: Vec<String>) -> u8 {
         filters: arguments.filter,
     };
     let options = arguments.execution.into_run_options(arguments.out);
-    match sweep.run(&options, command).await {
-        Ok(finished) => output::print_run(&finished),
-        Err(error) => output::report_error(error),
-    }
+    Ok(output::print_run(&sweep.run(&options, command).await?))
 }

@@ -40,7 +40,7 @@ use super::option_error::OptionError;
 use super::{exit, output};
 use crate::containers::image::ImageChoice;
 use crate::drivers::Error;
-use crate::drivers::generated::Workspace;
+use crate::drivers::generated::{OUT_DIR, Workspace};
 use crate::drivers::pipeline::options::{OnFailure, ProgressOutput, RunOptions};
 use crate::drivers::pipeline::server_keeper::ServerKeeper;
 use crate::drivers::planning::{pin, worker_dirs};
@@ -110,7 +110,7 @@ impl TryArguments {
             } else {
                 OnFailure::GoOn
             },
-            ..RunOptions::new(self.dir.join("out"))
+            ..RunOptions::new(self.dir.join(OUT_DIR))
         };
         let pins = service_options.overrides();
         Workspace {

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{ArgMatches, Command, FromArgMatches};
 
+use super::run_reports::{self, RunReports};
 use super::try_command::{self, LoopArguments, ServiceOptions, TryArguments};
 use super::{exit, output, service_file};
 use crate::containers::compose::stack;
@@ -22,9 +23,9 @@ const INPUT_OPTIONS: [&str; 3] = ["file", "samples", "compose"];
 const MAX_LISTED_FILES: usize = 3;
 
 /// Ends at a signal, or at a mistake in the options of the first round.
-pub(super) async fn run(parser: &Command, dir: &Path) -> Result<u8, Error> {
+pub(super) async fn run(parser: &Command) -> Result<u8, Error> {
     try_command::disable_prompts();
-    let keeper = ServerKeeper::new(&dir.join("out"))?;
+    let keeper = ServerKeeper::new()?;
     let code = run_rounds(parser, &keeper).await;
     keeper.shut_down().await;
     Ok(code)
@@ -33,8 +34,7 @@ pub(super) async fn run(parser: &Command, dir: &Path) -> Result<u8, Error> {
 async fn run_rounds(parser: &Command, keeper: &ServerKeeper) -> u8 {
     let mut watcher = Watcher::default();
     loop {
-        let result = Box::pin(run_round(parser, keeper, &mut watcher)).await;
-        let code = result.unwrap_or_else(output::report_error);
+        let code = Box::pin(run_round(parser, keeper, &mut watcher)).await;
         if interrupt::is_interrupted() {
             return exit::INTERRUPTED;
         }
@@ -58,14 +58,31 @@ async fn run_rounds(parser: &Command, keeper: &ServerKeeper) -> u8 {
     }
 }
 
-async fn run_round(
+/// Runs one round with reports of its own, and returns its exit code.
+async fn run_round(parser: &Command, keeper: &ServerKeeper, watcher: &mut Watcher) -> u8 {
+    let typed: Vec<OsString> = std::env::args_os().collect();
+    let expanded = match service_file::expand(parser, &typed, Path::new("")) {
+        Ok(expanded) => expanded,
+        Err(problems) => return run_reports::reject_service_file(parser, &typed, problems.into()),
+    };
+    let words = expanded.as_ref().map_or(&typed, |expanded| &expanded.arguments);
+    let reports = match RunReports::start(parser, words) {
+        Ok(reports) => reports,
+        Err(error) => return output::report_error(error),
+    };
+    let result = run_test(parser, words, keeper, watcher).await;
+    reports.end(result.map_err(|error| match &expanded {
+        Some(expanded) => expanded.locate(error),
+        None => error,
+    }))
+}
+
+async fn run_test(
     parser: &Command,
+    words: &[OsString],
     keeper: &ServerKeeper,
     watcher: &mut Watcher,
 ) -> Result<u8, Error> {
-    let typed: Vec<OsString> = std::env::args_os().collect();
-    let expanded = service_file::expand(parser, &typed, Path::new(""))?;
-    let words = expanded.as_ref().map_or(&typed, |expanded| &expanded.arguments);
     let invalid = |error: clap::Error| Error::Usage(error.to_string());
     let parsed = parser.clone().try_get_matches_from(words).map_err(invalid)?;
     let matches = parsed.subcommand().map_or(&parsed, |(_, matches)| matches);
@@ -77,11 +94,7 @@ async fn run_round(
     add_project(&mut watcher.paths, matches);
     add_named_files(&mut watcher.paths, &words[1..]);
     watcher.start_round();
-    let result = try_command::run_with(&arguments, &service, &looping, Some(keeper)).await;
-    result.map_err(|error| match &expanded {
-        Some(expanded) => expanded.locate(error),
-        None => error,
-    })
+    try_command::run_with(&arguments, &service, &looping, Some(keeper)).await
 }
 
 fn add_project(paths: &mut WatchedPaths, matches: &ArgMatches) {

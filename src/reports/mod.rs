@@ -15,6 +15,7 @@ mod broker_errors;
 pub(crate) mod cell_progress;
 pub(crate) mod ci_log;
 pub mod client_comparison;
+pub(crate) mod command_result;
 pub mod conformance;
 pub mod console;
 mod control_kinds;

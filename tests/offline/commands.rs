@@ -14,6 +14,7 @@ mod fail_fast;
 mod help;
 mod ignored_options;
 mod installed;
+mod last_run;
 mod limits;
 mod list;
 mod locks;

@@ -152,7 +152,7 @@ fn validate_rejects_a_profile_pattern_that_matches_no_scenario() {
 }
 
 #[test]
-fn try_rejects_typos_before_it_writes_or_starts_anything() {
+fn try_rejects_typos_before_it_saves_a_suite_or_starts_anything() {
     let dir = tempfile::tempdir().unwrap();
     let tables = "CREATE TABLE payments (order_id text PRIMARY KEY)";
     fs::write(dir.path().join("tables.sql"), tables).unwrap();
@@ -168,7 +168,7 @@ fn try_rejects_typos_before_it_writes_or_starts_anything() {
         arguments.extend(["--effects", effects, "--message", message, "--", command]);
         let refused = run_in(dir.path(), &arguments, 2);
         assert_contains(&refused.stderr, error);
-        assert!(!dir.path().join("ackproof-try").exists(), "{error}");
+        assert!(!dir.path().join("ackproof-try/try.yaml").exists(), "{error}");
     }
 }
 

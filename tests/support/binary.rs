@@ -26,7 +26,8 @@ pub fn ackproof_command(arguments: &[&str]) -> (Command, TempDir) {
     ackproof.current_dir(env!("CARGO_MANIFEST_DIR")).stdin(Stdio::null());
     // One worker is enough to test the runner. Tests of other clients pass `--workers`.
     ackproof.args(arguments).env("ACKPROOF_WORKERS", "fixtures/workers/rust");
-    if matches!(arguments.first(), Some(&"run" | &"sweep")) {
+    let has_out = matches!(arguments.first(), Some(&"run" | &"sweep" | &"rerun" | &"bisect"));
+    if has_out && !arguments.contains(&"--out") {
         ackproof.arg("--out").arg(out_dir.path());
     }
     (ackproof, out_dir)

@@ -72,7 +72,7 @@ runs:
         mapfile -t words < <(grep . <<<"$ARGUMENTS")
         if [ -n "$MERGE" ]; then
           # A single artifact is downloaded without a folder of its own.
-          mapfile -t shards < <(find ackproof-out/shards -maxdepth 2 -name plan.json -printf '%h\n' | sort)
+          mapfile -t shards < <(find ackproof-out/shards -maxdepth 2 -name previous-run -prune -o -name plan.json -printf '%h\n' | sort)
           words=(--merge "${shards[@]}" "${words[@]}")
         elif [[ $COMMAND == try || $COMMAND == chaos || $COMMAND == build ]]; then
           words=("--$COMMAND" "${words[@]}")

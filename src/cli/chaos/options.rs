@@ -14,6 +14,7 @@ use clap::{Arg, Args, value_parser};
 use self::vary::VaryOptions;
 use crate::cli::arguments::one_or_more;
 use crate::cli::option_error::OptionError;
+use crate::cli::run_reports::VARY_DIR;
 use crate::cli::try_command::{ServiceOptions, TryArguments};
 use crate::drivers::chaos::ChaosTest;
 use crate::drivers::chaos::reference::ReferenceWorkers;
@@ -270,11 +271,9 @@ impl WorkerOptions {
 /// Changes the options of `try` where they differ here.
 fn adapt_try_option(argument: Arg) -> Arg {
     match argument.get_id().as_str() {
-        "dir" => argument.default_value("ackproof-chaos").default_value_if(
-            "vary",
-            "true",
-            "ackproof-vary",
-        ),
+        "dir" => {
+            argument.default_value("ackproof-chaos").default_value_if("vary", "true", VARY_DIR)
+        }
         // From several workers, `--vary` takes the one with the pinned library, or else Rust's.
         "workers" => argument
             .help("Test this built-in worker or worker directory")

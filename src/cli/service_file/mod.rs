@@ -15,14 +15,17 @@ use std::path::{Path, PathBuf};
 
 use clap::error::ErrorKind;
 use clap::{ArgMatches, Args, Command};
+use serde_json::Value;
 
 use self::keys::SUBCOMMANDS;
 use self::merge::Selection;
 pub(super) use self::refusal::refusal;
 use self::settings::Setting;
 pub(super) use self::todos::open_todos;
+use super::arguments::{option_value, options_of};
 use super::output;
 use crate::drivers::Error;
+use crate::suite::parse::parse_document;
 use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
 use crate::suite::service_file::{DeclaredKind, KIND, declared_kind};
@@ -120,6 +123,31 @@ fn select_file(flags: &ArgMatches, dir: &Path) -> Option<PathBuf> {
     }
     output::message(&format!("ignoring {}: it has no `kind: {KIND}`", path.display()));
     None
+}
+
+/// The `dir` of the service file that a command line selects, even if either is invalid. Each
+/// top-level entry is parsed alone, so that a syntax error in another does not hide it.
+pub(super) fn dir_despite_mistakes(typed: &[OsString], subcommand: &str) -> Option<PathBuf> {
+    if options_of(typed).iter().any(|word| word == "--no-file") {
+        return None;
+    }
+    let path = match option_value(typed, "--file") {
+        Some(named) => PathBuf::from(named),
+        None => FILE_NAMES.map(PathBuf::from).into_iter().find(|path| path.is_file())?,
+    };
+    let text = suite::read_text(&path, "").ok()?;
+    let mut entries: Vec<String> = Vec::new();
+    for line in text.split_inclusive('\n') {
+        match entries.last_mut() {
+            Some(entry) if !line.starts_with(char::is_alphabetic) => entry.push_str(line),
+            _ => entries.push(line.to_owned()),
+        }
+    }
+    let entries: Vec<Value> =
+        entries.iter().filter_map(|entry| parse_document(entry).ok()).collect();
+    let in_section = entries.iter().find_map(|entry| entry[subcommand]["dir"].as_str());
+    let at_top_level = entries.iter().find_map(|entry| entry["dir"].as_str());
+    in_section.or(at_top_level).map(PathBuf::from)
 }
 
 /// The service file in a directory. A suite of that name is not one.

@@ -16,10 +16,10 @@ use self::results::{RunsByScenario, VersionResults, first_sample};
 use self::search::{Mark, Search, release_numbers, versions_between};
 use self::statistics::RunLimits;
 use self::target::Target;
-use super::pipeline::Pipeline;
 use super::pipeline::directory_lock::DirectoryLock;
 use super::pipeline::interrupt::unless_interrupted;
 use super::pipeline::options::{KnownDeviations, RunOptions};
+use super::pipeline::{Pipeline, output_dir, previous_run};
 use super::planning::defaults::Suites;
 use super::planning::selection::Selection;
 use super::planning::{RunnablePlan, worker_dirs};
@@ -28,6 +28,7 @@ use crate::evidence::hashing::sha256_of;
 use crate::names::identity::{CellId, Suffix};
 use crate::plan::Cell;
 use crate::plan::fingerprint::ScenarioKey;
+use crate::saved::{EvidenceError, evidence_error};
 use crate::suite::Problem;
 use crate::suite::pins::is_pin;
 use crate::suite::rule::Rule;
@@ -45,6 +46,29 @@ pub(crate) struct BisectRequest {
     pub(crate) selection: Selection,
     /// Each version's run gets a subdirectory of `out`.
     pub(crate) options: RunOptions,
+}
+
+impl BisectRequest {
+    /// How the name of each version's subdirectory starts.
+    fn dir_prefix(&self) -> String {
+        format!("{}-", self.name.replace('/', "-"))
+    }
+
+    /// The reports of an earlier search would pass for those of versions that this one has tested.
+    fn set_earlier_runs_aside(&self) -> Result<(), EvidenceError> {
+        let prefix = self.dir_prefix();
+        let entries = std::fs::read_dir(&self.options.out).into_iter().flatten().flatten();
+        let named =
+            entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(&prefix));
+        let mut runs: Vec<PathBuf> = named.map(|entry| entry.path()).collect();
+        runs.retain(|dir| output_dir::has_output(dir));
+        runs.iter().try_for_each(|dir| output_dir::refuse_conformance_report(dir))?;
+        for dir in runs {
+            let _lock = DirectoryLock::acquire(&dir)?;
+            previous_run::set_aside(&dir).map_err(|error| evidence_error(&dir, error))?;
+        }
+        Ok(())
+    }
 }
 
 pub(crate) struct BisectResult {
@@ -98,6 +122,10 @@ struct Bisection<'a> {
 }
 
 pub(crate) async fn run(request: &BisectRequest) -> Result<BisectResult, Error> {
+    let refusal = |error: EvidenceError| Error::Usage(format!("cannot use --out: {error}"));
+    // A run locks only its own subdirectory, and only until the next version is tested.
+    let _lock = DirectoryLock::create_and_acquire(&request.options.out).map_err(refusal)?;
+    request.set_earlier_runs_aside().map_err(refusal)?;
     let workers = request.selection.workers.clone().unwrap_or_else(worker_dirs::all);
     let target = Target::named(&request.name, &workers)?;
     let suites = request.selection.load_suites();
@@ -109,9 +137,6 @@ impl Bisection<'_> {
     async fn run(self) -> Result<BisectResult, Error> {
         let BisectRequest { name, good, bad, options, .. } = self.request;
         self.check_request()?;
-        // A run locks only its own subdirectory, and only until the next version is tested.
-        let _lock = DirectoryLock::create_and_acquire(&options.out)
-            .map_err(|error| Error::Usage(format!("cannot use --out: {error}")))?;
         let versions = self.versions().await?;
         stderr::progress(options, &format!("bisecting {name}: {}", versions.join(", ")));
         let bad_results =
@@ -356,12 +381,11 @@ impl Bisection<'_> {
     }
 
     fn out_dir(&self, version: &str, round: u32) -> PathBuf {
-        let BisectRequest { name, options, .. } = self.request;
         // A path or an image reference is not a valid directory name.
         let hash = sha256_of(version.as_bytes());
         let label = if is_pin(version) { version } else { &hash[..8] };
         let suffix = if round == 1 { String::new() } else { format!("-round-{round}") };
-        options.out.join(format!("{}-{label}{suffix}", name.replace('/', "-")))
+        self.request.options.out.join(format!("{}{label}{suffix}", self.request.dir_prefix()))
     }
 }
 

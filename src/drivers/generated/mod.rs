@@ -10,6 +10,7 @@ use std::{fs, io};
 
 use super::pipeline::directory_lock::DirectoryLock;
 use super::pipeline::options::RunOptions;
+use super::pipeline::{output_dir, output_files};
 use super::planning::cluster::ExistingCluster;
 use super::run_command::RunCommand;
 use super::{Error, stderr};
@@ -18,6 +19,8 @@ use crate::evidence::hashing::sha256_of;
 use crate::plan::Request;
 use crate::saved::EvidenceError;
 
+/// The output directory, below that of the suite.
+pub(crate) const OUT_DIR: &str = "out";
 const SAMPLES_PREFIX: &str = "samples-";
 
 #[derive(Debug, thiserror::Error)]
@@ -121,25 +124,35 @@ pub(super) fn samples_file_name(text: &str) -> String {
     format!("{SAMPLES_PREFIX}{}.json", &sha256_of(text.as_bytes())[..12])
 }
 
-/// Samples do not count, because `chaos --print` saves them without a suite.
+/// Samples do not count, because `chaos --print` saves them without a suite. Nor do reports, which
+/// are written before the suite.
 fn has_foreign_files(dir: &Path) -> bool {
-    let is_samples_file = |entry: fs::DirEntry| {
+    let reports = output_files::documents(dir);
+    let is_own = |entry: fs::DirEntry| {
         let name = entry.file_name().to_string_lossy().into_owned();
-        name.starts_with(SAMPLES_PREFIX)
-            && fs::read_to_string(entry.path()).is_ok_and(|text| name == samples_file_name(&text))
+        let is_samples_file = name.starts_with(SAMPLES_PREFIX)
+            && fs::read_to_string(entry.path()).is_ok_and(|text| name == samples_file_name(&text));
+        is_samples_file
+            || reports.contains(&PathBuf::from(&name))
+            || (name == OUT_DIR && output_dir::has_output(&entry.path()))
     };
-    fs::read_dir(dir).is_ok_and(|entries| !entries.flatten().all(is_samples_file))
+    fs::read_dir(dir).is_ok_and(|entries| !entries.flatten().all(is_own))
+}
+
+/// Whether the directory has files, and `subcommand` has not made it.
+pub(crate) fn is_foreign(dir: &Path, subcommand: &str) -> bool {
+    let suite = fs::read_to_string(dir.join(format!("{subcommand}.yaml")));
+    let signature = format!("`ackproof {subcommand}`");
+    !suite.is_ok_and(|text| text.contains(&signature)) && has_foreign_files(dir)
 }
 
 /// Writes `SUBCOMMAND.yaml` and, unless it exists, `pins.yaml`. Returns both paths.
 pub(super) fn write(dir: &Path, subcommand: &str, suite: &str) -> Result<[PathBuf; 2], WriteError> {
-    let file = dir.join(format!("{subcommand}.yaml"));
-    let signature = format!("`ackproof {subcommand}`");
-    let was_generated = fs::read_to_string(&file).is_ok_and(|text| text.contains(&signature));
-    if !was_generated && has_foreign_files(dir) {
+    if is_foreign(dir, subcommand) {
         let subcommand = subcommand.to_owned();
         return Err(WriteError::ForeignDirectory { dir: dir.to_owned(), subcommand });
     }
+    let file = dir.join(format!("{subcommand}.yaml"));
     write_file(&file, subcommand, suite)?;
     let pins = dir.join("pins.yaml");
     if !pins.exists() {

@@ -1,10 +1,10 @@
 //! Reads the report of an earlier run, for `run --baseline` and `ackproof diff`.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-use super::output_dir;
+use super::{output_dir, previous_run};
 use crate::drivers::stderr;
 use crate::plan::Plan;
 use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
@@ -95,12 +95,23 @@ impl FromStr for BaselineReport {
     type Err = String;
 
     fn from_str(path: &str) -> Result<Self, String> {
-        let run = ComparedRun::read(Path::new(path)).map_err(|error| error.to_string())?;
+        let run =
+            ComparedRun::read(&last_result(Path::new(path))).map_err(|error| error.to_string())?;
         if let Some(error) = &run.plan_error {
             return Err(format!("{error}; restore or remove that file"));
         }
         Ok(Self(Box::new(run)))
     }
+}
+
+/// The report at `path`, or the previous one if the last run in its directory has no result.
+fn last_result(path: &Path) -> PathBuf {
+    let dir =
+        if path.ends_with(reports::JSON_FILE) { output_dir::directory_of(path) } else { path };
+    let previous = previous_run::find(dir).map(|kept| kept.join(reports::JSON_FILE));
+    let Some(previous) = previous.filter(|report| report.is_file()) else { return path.to_owned() };
+    stderr::message(&format!("the last run has no result; the baseline is {}", previous.display()));
+    previous
 }
 
 impl BaselineReport {

@@ -22,8 +22,6 @@ pub(super) enum RunError {
     SetPreviousAside(io::Error),
     #[error("cannot remove the previous run: {0}")]
     RemovePrevious(io::Error),
-    #[error("cannot restore the previous run: {0}")]
-    RestorePrevious(io::Error),
     #[error("cannot judge: {0}")]
     Judge(EvidenceError),
     #[error("cannot write reports: {0}")]

@@ -12,7 +12,7 @@ pub(crate) mod options;
 pub mod output_dir;
 pub(crate) mod output_files;
 pub mod pins_lock;
-mod previous_run;
+pub(crate) mod previous_run;
 pub mod programs;
 pub(crate) mod progress;
 pub(crate) mod reaper;
@@ -138,13 +138,7 @@ impl<'a> Pipeline<'a> {
             .and_then(|out| out.check_writable(plan))
             .map_err(|error| Error::Usage(format!("cannot use --out: {error}")))?;
         let result = self.execute_and_judge(settings, &out.path, epoch).await;
-        result.map_err(|error| match previous_run::restore(&out.path) {
-            Ok(dir) if dir != out.path => {
-                Error::Inconclusive(format!("{error}\n{}", describe_attempt(&out.path, &dir)))
-            }
-            // Dropping `out` reports a failure to restore.
-            _ => Error::Inconclusive(error.to_string()),
-        })
+        result.map_err(|error| Error::Inconclusive(error.to_string()))
     }
 
     async fn execute_and_judge(
@@ -156,7 +150,7 @@ impl<'a> Pipeline<'a> {
         let Self { runnable, options, guide, .. } = self;
         let plan = &runnable.plan;
         let run_lock = RunLock::acquire(options.keep)?;
-        let _reaper = Reaper::start(run_lock.id(), out);
+        let _reaper = Reaper::start(run_lock.id());
         let mut record = record::start(&run_lock, self.command.clone(), options.known);
         let verdicts = self.live_verdicts(out, &record);
         let (notices, progress_task) = progress::start(options.progress, plan, verdicts.clone());
@@ -175,7 +169,7 @@ impl<'a> Pipeline<'a> {
             stderr::warn_once(&warning);
         }
 
-        previous_run::set_aside(out).map_err(RunError::SetPreviousAside)?;
+        output_dir::start_run(out).map_err(RunError::SetPreviousAside)?;
         record.plan_sha256 = output_dir::write_plan(out, plan).map_err(RunError::SavePlan)?;
         record.host = record::host(engine.as_ref().ok());
         let first_failure = Arc::new(FirstFailure::new(plan, out, record.clone()));
@@ -380,19 +374,10 @@ fn describe_user_data(plan: &Plan) {
     DESCRIBED.call_once(|| stderr::message(text));
 }
 
-fn describe_attempt(out: &Path, attempt: &Path) -> String {
-    let attempt = attempt.display();
-    format!("no result: {} keeps the previous run; this run is in {attempt}", out.display())
-}
-
 /// Judges only the evidence on disk, so that `ackproof judge` later gives the same verdicts.
 fn judge_and_report(out: &Path) -> Result<FinishedRun, RunError> {
-    let dir = previous_run::restore(out).map_err(RunError::RestorePrevious)?;
-    if dir != out {
-        stderr::message(&describe_attempt(out, &dir));
-    }
-    let run = SavedRun::load(&dir).map_err(RunError::Judge)?;
-    let details = run.details(&dir);
-    output_dir::write_reports(&dir, &run.report, &details).map_err(RunError::WriteReports)?;
-    Ok(FinishedRun { report: run.report, details, dir })
+    let run = SavedRun::load(out).map_err(RunError::Judge)?;
+    let details = run.details(out);
+    output_dir::write_reports(out, &run.report, &details).map_err(RunError::WriteReports)?;
+    Ok(FinishedRun { report: run.report, details, dir: out.to_owned() })
 }

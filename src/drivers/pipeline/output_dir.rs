@@ -16,8 +16,10 @@ use crate::env::settings::{JUNIT_NAMES, parse_junit_names};
 use crate::evidence::hashing::sha256_of;
 use crate::evidence::source::HistoryFiles;
 use crate::plan::Plan;
+use crate::reports::command_result::CommandResult;
 use crate::reports::service::facts::ServiceFacts;
-use crate::reports::{self, RunDetails};
+use crate::reports::{self, JUNIT_FILE, RunDetails};
+use crate::saved::parts::is_merged;
 use crate::saved::{
     EvidenceError, PLAN_FILE, REVISION_KEY, RUN_FILE, SERVICE_KEY, UNFINISHED_KEY, evidence_error,
 };
@@ -85,6 +87,53 @@ pub(crate) fn write_reports(
     reports::write_all_with(dir, report, details, names, output_files::check_writable)
 }
 
+/// Sets the earlier run aside, and writes reports that say that the new one is unfinished. From
+/// here on, no way to end can leave an earlier result in their place. The caller has the lock.
+pub(crate) fn start_run(dir: &Path) -> io::Result<()> {
+    previous_run::set_aside(dir)?;
+    write_result(dir, &CommandResult::unfinished())
+}
+
+/// Writes the reports of a result without cells, except where a file is not ackproof's.
+pub(crate) fn write_result(dir: &Path, result: &CommandResult) -> io::Result<()> {
+    for (name, text) in result.files()? {
+        if output_files::check_writable(dir, name).is_ok() {
+            reports::write_atomically(dir, name, &text)?;
+        }
+    }
+    Ok(())
+}
+
+/// Replaces the reports that are still those of [`start_run`]. The caller has the lock.
+pub(crate) fn end_run(dir: &Path, result: &CommandResult) -> io::Result<()> {
+    let unfinished_files = CommandResult::unfinished().files()?;
+    for ((name, unfinished), (_, text)) in unfinished_files.into_iter().zip(result.files()?) {
+        let path = dir.join(name);
+        let has_same_size = path.metadata().is_ok_and(|file| file.len() == unfinished.len() as u64);
+        if has_same_size && fs::read_to_string(path)? == unfinished {
+            reports::write_atomically(dir, name, &text)?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether a command has written its run or its reports here. A merged run does not count.
+pub(crate) fn has_output(dir: &Path) -> bool {
+    let has_reports = output_files::is_ackproof_output(dir, JUNIT_FILE) && !is_merged(dir);
+    has_reports || output_files::has_run(dir) || previous_run::exists(dir)
+}
+
+/// Fails if a new run would replace the evidence of a conformance report.
+pub(crate) fn refuse_conformance_report(dir: &Path) -> Result<(), EvidenceError> {
+    let mut runs = [dir.to_owned()].into_iter().chain(previous_run::find(dir));
+    let Some(report) = runs.find_map(|run| output_files::conformance_report(&run)) else {
+        return Ok(());
+    };
+    let reason = "this conformance report needs the evidence that a new run would replace; use \
+                  another directory, or move this one";
+    Err(evidence_error(&report, reason))
+}
+
 /// An output directory that is locked until this value is dropped.
 #[derive(Debug)]
 pub struct OutputDirectory {
@@ -93,15 +142,16 @@ pub struct OutputDirectory {
 }
 
 /// Creates and locks the output directory, and leaves the files of an earlier run in place. Fails
-/// if the directory is in use, or has other files and no run.
+/// if the directory is in use, has a conformance report, or has other files and no run.
 pub fn claim(dir: &Path) -> Result<OutputDirectory, EvidenceError> {
     if dir.exists() && !dir.is_dir() {
         return Err(evidence_error(dir, "it is a file; specify a directory"));
     }
+    refuse_conformance_report(dir)?;
     fs::create_dir_all(dir).map_err(|e| evidence_error(dir, e))?;
     let dir = dir.canonicalize().map_err(|e| evidence_error(dir, e))?;
     let is_empty = is_empty_except_for_lock(&dir).map_err(|e| evidence_error(&dir, e))?;
-    if !is_empty && !output_files::has_run(&dir) && !previous_run::is_pending(&dir) {
+    if !is_empty && !has_output(&dir) {
         let reason = "it contains a merged run or files that are not ackproof output; use a new or \
                       empty directory";
         return Err(evidence_error(&dir, reason));
@@ -109,7 +159,7 @@ pub fn claim(dir: &Path) -> Result<OutputDirectory, EvidenceError> {
     lock(dir)
 }
 
-/// Locks an existing directory, and restores the output that a killed run had set aside.
+/// Locks an existing directory.
 pub(crate) fn lock(dir: PathBuf) -> Result<OutputDirectory, EvidenceError> {
     if let Err(error) = File::create_new(dir.join(LOCK_FILE))
         && error.kind() != io::ErrorKind::AlreadyExists
@@ -117,7 +167,6 @@ pub(crate) fn lock(dir: PathBuf) -> Result<OutputDirectory, EvidenceError> {
         return Err(evidence_error(&dir, error));
     }
     let lock = DirectoryLock::acquire(&dir)?;
-    previous_run::restore(&dir).map_err(|e| evidence_error(&dir, e))?;
     Ok(OutputDirectory { path: dir, _lock: lock })
 }
 
@@ -131,12 +180,8 @@ impl OutputDirectory {
     /// Fails if a run of this plan would overwrite a file that ackproof did not write.
     pub(super) fn check_writable(self, plan: &Plan) -> Result<Self, EvidenceError> {
         let plan = serde_json::to_value(plan).map_err(|e| evidence_error(&self.path, e))?;
-        for dir in [&self.path, &self.path.join(previous_run::FAILED_ATTEMPT)] {
-            if dir.is_file() {
-                return Err(evidence_error(dir, "it is not ackproof output; move it"));
-            }
-            output_files::check_run_writable(dir, &plan).map_err(|e| evidence_error(dir, e))?;
-        }
+        output_files::check_run_writable(&self.path, &plan)
+            .map_err(|e| evidence_error(&self.path, e))?;
         Ok(self)
     }
 }
@@ -144,9 +189,6 @@ impl OutputDirectory {
 impl Drop for OutputDirectory {
     /// Removes the directory if the run was refused before it wrote anything.
     fn drop(&mut self) {
-        if let Err(error) = previous_run::restore(&self.path) {
-            stderr::message(&format!("cannot restore the previous run: {error}"));
-        }
         if is_empty_except_for_lock(&self.path).unwrap_or(false) {
             let _ = fs::remove_file(self.path.join(LOCK_FILE));
             let _ = fs::remove_dir(&self.path);

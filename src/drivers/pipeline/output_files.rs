@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::names::ServerKind;
+use crate::reports::command_result::SUMMARY_SIGNATURE;
 use crate::reports::conformance::CONFORMANCE_FILE;
 use crate::reports::html::conformance::CONFORMANCE_PAGE;
 use crate::reports::{self, HTML_FILE, JSON_FILE, JUNIT_FILE, SUMMARY_FILE};
@@ -18,14 +19,17 @@ use crate::workers::calls::CALL_WORKER_LOG;
 /// Bytes at the start of a document that are searched for its signature.
 const SIGNATURE_BYTES: u64 = 16 * 1024;
 
-/// Text that every release writes near the start of a document.
-fn signature(name: &str) -> Option<&'static [&'static str]> {
+/// The forms of a document, each as the texts that every release writes near its start.
+fn signatures(name: &str) -> Option<&'static [&'static [&'static str]]> {
     match name {
-        JUNIT_FILE => Some(&["<testsuites name=\"ackproof\""]),
-        JSON_FILE => Some(&["\"run\":", "\"started\":", "\"ackproof\":"]),
-        SUMMARY_FILE => Some(&["# ackproof: ", " inconclusive, "]),
-        HTML_FILE | CONFORMANCE_PAGE => Some(&["<title>ackproof: ", "default-src 'none'"]),
-        CONFORMANCE_FILE => Some(&["\nimplementation:", "\n  ackproof: "]),
+        JUNIT_FILE => Some(&[
+            &["<testsuites name=\"ackproof\""],
+            &["<testsuites name=\"ackproof chaos --vary\""],
+        ]),
+        JSON_FILE => Some(&[&["\"run\":", "\"started\":", "\"ackproof\":"]]),
+        SUMMARY_FILE => Some(&[&["# ackproof: ", " inconclusive, "], &[SUMMARY_SIGNATURE]]),
+        HTML_FILE | CONFORMANCE_PAGE => Some(&[&["<title>ackproof: ", "default-src 'none'"]]),
+        CONFORMANCE_FILE => Some(&[&["\nimplementation:", "\n  ackproof: "]]),
         _ => None,
     }
 }
@@ -36,19 +40,19 @@ pub(super) fn has_run(dir: &Path) -> bool {
     plan.is_ok_and(|plan| plan["suite_hash"].is_string() && plan["units"].is_array())
 }
 
-fn is_ackproof_output(dir: &Path, name: &str) -> bool {
+pub(super) fn is_ackproof_output(dir: &Path, name: &str) -> bool {
     let path = dir.join(name);
     if !path.symlink_metadata().is_ok_and(|metadata| metadata.is_file()) {
         return false;
     }
-    let Some(signature) = signature(name) else { return has_run(dir) };
+    let Some(signatures) = signatures(name) else { return has_run(dir) };
     let mut head = Vec::new();
     let read = File::open(path).and_then(|file| file.take(SIGNATURE_BYTES).read_to_end(&mut head));
     let head = String::from_utf8_lossy(&head);
-    read.is_ok() && signature.iter().all(|text| head.contains(*text))
+    read.is_ok() && signatures.iter().any(|texts| texts.iter().all(|text| head.contains(*text)))
 }
 
-fn foreign_file_error(path: &Path) -> io::Error {
+pub(super) fn foreign_file_error(path: &Path) -> io::Error {
     let fix = "move it or use another directory";
     io::Error::other(format!("{} is not ackproof output; {fix}", path.display()))
 }
@@ -77,10 +81,15 @@ pub(super) fn check_run_writable(dir: &Path, plan: &Value) -> io::Result<()> {
     }
 }
 
-/// The reports and the conformance document, relative to `dir`.
+/// The conformance report in this directory, or else its page.
+pub(super) fn conformance_report(dir: &Path) -> Option<PathBuf> {
+    let mut names = [CONFORMANCE_FILE, CONFORMANCE_PAGE].into_iter();
+    names.find(|name| is_ackproof_output(dir, name)).map(|name| dir.join(name))
+}
+
+/// The reports of a run, relative to `dir`.
 pub(crate) fn documents(dir: &Path) -> Vec<PathBuf> {
-    let names = reports::file_names().chain([CONFORMANCE_FILE, CONFORMANCE_PAGE]);
-    names.filter(|name| is_ackproof_output(dir, name)).map(PathBuf::from).collect()
+    reports::file_names().filter(|name| is_ackproof_output(dir, name)).map(PathBuf::from).collect()
 }
 
 /// The evidence and logs, relative to `dir`. The plan identifies the others, so it comes last.

@@ -3,12 +3,10 @@
 
 use std::io;
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use super::{output_dir, previous_run};
 use crate::containers::cleanup;
 use crate::env::run_lock::{is_unlocked, lock_path};
 use crate::wait::{self, PollOutcome};
@@ -24,13 +22,13 @@ static AVAILABLE: AtomicBool = AtomicBool::new(false);
 pub(super) struct Reaper(Child);
 
 impl Reaper {
-    pub(super) fn start(run: &str, out: &Path) -> Option<Self> {
+    pub(super) fn start(run: &str) -> Option<Self> {
         if !AVAILABLE.load(Ordering::Relaxed) {
             return None;
         }
         // This path stays valid if the executable is replaced.
         let mut command = Command::new("/proc/self/exe");
-        command.arg0(NAME).arg(run).arg(out);
+        command.arg0(NAME).arg(run);
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         let child = command.spawn().inspect_err(|error| {
             tracing::warn!(%error, "cannot start the reaper; after a kill, run `ackproof clean`");
@@ -56,21 +54,17 @@ pub(crate) fn run_if_reaper() -> Option<bool> {
         return None;
     }
     let run = arguments.next()?.into_string().ok()?;
-    let out = PathBuf::from(arguments.next()?);
     // CI systems and terminals signal the whole process group.
     let _ = nix::unistd::setsid();
     let _ = io::copy(&mut io::stdin(), &mut io::sink());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    Some(runtime.is_ok_and(|runtime| runtime.block_on(reap(&run, &out))))
+    Some(runtime.is_ok_and(|runtime| runtime.block_on(reap(&run))))
 }
 
-async fn reap(run: &str, out: &Path) -> bool {
+async fn reap(run: &str) -> bool {
     if !wait_for_release(|| is_unlocked(&lock_path(run))).await {
         return false;
     }
-    // Locking restores the previous run. If a new run has the lock, it has done so already.
-    let restore = || !previous_run::is_pending(out) || output_dir::lock(out.to_owned()).is_ok();
-    wait_for_release(restore).await;
     cleanup::remove_killed_run(run).await
 }
 

@@ -1,8 +1,6 @@
 //! Owns servers that outlive a run. They have a run lock and a reaper of their own, so they are
 //! removed even if the runner is killed between two runs.
 
-use std::path::Path;
-
 use super::reaper::Reaper;
 use crate::drivers::Error;
 use crate::env::run_lock::{Keep, RunLock};
@@ -15,10 +13,10 @@ pub(crate) struct ServerKeeper {
 }
 
 impl ServerKeeper {
-    pub(crate) fn new(out: &Path) -> Result<Self, Error> {
+    pub(crate) fn new() -> Result<Self, Error> {
         let run_lock = RunLock::acquire(Keep::Nothing)
             .map_err(|error| Error::Inconclusive(error.to_string()))?;
-        let reaper = Reaper::start(run_lock.id(), out);
+        let reaper = Reaper::start(run_lock.id());
         let servers = KeptServers::new(run_lock.labels());
         Ok(Self { servers, _run_lock: run_lock, _reaper: reaper })
     }

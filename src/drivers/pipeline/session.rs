@@ -64,7 +64,7 @@ impl Session {
         let settings = ServerSettings::from_environment().map_err(Error::Environment)?;
         let out = std::path::absolute(&options.out).map_err(inconclusive)?;
         let run_lock = RunLock::acquire(options.keep).map_err(inconclusive)?;
-        let reaper = Reaper::start(run_lock.id(), &out);
+        let reaper = Reaper::start(run_lock.id());
         let cancel = cancellation(deadline);
         let notices = progress::start_without_cells(options.progress);
         let engine = connect_and_clean_up(&notices, &mut cancel.subscribe()).await;

@@ -155,10 +155,8 @@ impl<'a> Search<'a> {
         if let Some(upgrade) = &self.target.subject.upgrade {
             generated::write_file(&dir.join(UPGRADE_FILE), "chaos", upgrade)?;
         }
-        // An earlier report must not outlive a search that ends without one.
-        for name in [JUNIT_FILE, COVERAGE_FILE] {
-            let _ = fs::remove_file(dir.join(name));
-        }
+        // An earlier table must not outlive a search that ends without one.
+        let _ = fs::remove_file(dir.join(COVERAGE_FILE));
         Ok(())
     }
 

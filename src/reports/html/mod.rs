@@ -72,6 +72,12 @@ pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> Stri
     document(&format!("{subject}{headline}"), STYLE, SCRIPT, &body)
 }
 
+/// A page with one block of text, whose control characters are already escaped.
+pub(super) fn render_text(headline: &str, text: &str) -> String {
+    let body = html! { main { h1 { "ackproof: " (headline) } pre.command { (text) } } };
+    document(headline, STYLE, "", &body)
+}
+
 fn document(title: &str, style: &str, script: &str, body: &Markup) -> String {
     let policy = content_security_policy(style, script);
     let page = html! {

@@ -61,8 +61,8 @@ fn a_fix_is_confirmed_on_the_same_servers() {
     assert!(!servers.is_empty());
 
     edit("service.py", "missing.py");
-    assert_eq!(next_report(), faulty);
-    assert!(path("ackproof-try/out/failed-attempt/logs").is_dir());
+    assert_eq!(next_report()["cells"][0]["outcome"], "inconclusive");
+    assert_eq!(read_json(&path("ackproof-try/out/previous-run/report.json")), faulty);
 
     edit("two-commits", "one-commit");
     let fixed = next_report();
@@ -70,6 +70,7 @@ fn a_fix_is_confirmed_on_the_same_servers() {
     assert!(cells.iter().any(|cell| cell["scenario"] == "try/killed-after-commit"), "{fixed:#}");
     assert!(cells.iter().all(|cell| cell["outcome"] == "pass"), "{fixed:#}");
     assert_eq!(last_failed(), json!({}));
+    assert!(!path("ackproof-try/out/previous-run").exists());
     assert_eq!(containers(), servers);
     run(&["verify", path("ackproof-try/out").to_str().expect("UTF-8")]).expect_exit_code(0);
 

@@ -36,7 +36,7 @@ fn a_locked_run_requires_a_matching_lock_file() {
     assert!(no_lock.stderr.contains("pins.lock"), "{}", no_lock.stderr);
     let hint = format!("`ackproof images --lock {}` to lock", suite_dir.path().display());
     assert!(no_lock.stderr.contains(&hint), "{}", no_lock.stderr);
-    assert!(!no_lock.path("junit.xml").exists(), "nothing may run");
+    assert!(!no_lock.path("plan.json").exists(), "nothing may run");
 
     run_on_kafka(&["images", "--lock"], &suite_dir).expect_exit_code(0);
     let lock = fs::read_to_string(&lock_path).expect("a lock file");
@@ -53,7 +53,7 @@ fn a_locked_run_requires_a_matching_lock_file() {
     assert_eq!(refused.exit_code, 3, "{}", refused.stderr);
     let expected = format!("kafka-4.3.1: expected sha256 {wrong_hash}, found {hash}");
     assert!(refused.stderr.contains(&expected), "{}", refused.stderr);
-    assert!(!refused.path("junit.xml").exists(), "nothing may run");
+    assert!(!refused.path("plan.json").exists(), "nothing may run");
 
     fs::write(&lock_path, lock.replace("\"rdkafka\": \"", "\"rdkafka\": \"9")).expect("written");
     let refused = run_on_kafka(&["run", "--locked"], &suite_dir);

@@ -80,7 +80,7 @@ fn a_run_stores_no_secrets_and_rerun_asks_for_them() {
     run(&["verify", first_dir]).expect_exit_code(0);
 
     let (mut rerun, out) = crate::binary::ackproof_command(&["rerun", first_dir]);
-    rerun.arg("--out").arg(out.path()).envs(variables);
+    rerun.envs(variables);
     // `CACHE_URL` is more than a secret, so the suite supplies it.
     let secret_names =
         ["API_TOKEN", "AWS_SECRET_ACCESS_KEY", "PASSWORD", "SMTP_PASSWORD", "STRIPE_SECRET_KEY"];

@@ -233,8 +233,12 @@ fn merged_run_is_self_contained_and_independent_of_the_merge_order() {
     assert!(
         report_conformance(&stepwise, IMPLEMENTATION).stdout.contains("--shard selected a subset")
     );
+    merge_into(stepwise.path(), &[&stepwise, &first]).expect_exit_code(2);
+    run(&["verify", arg(&stepwise.path().join("conformance.yaml"))]).expect_exit_code(0);
+    for name in ["conformance.yaml", "conformance.html"] {
+        fs::remove_file(stepwise.path().join(name)).unwrap();
+    }
     merge_into(stepwise.path(), &[&stepwise, &first]).expect_exit_code(0);
-    assert!(!stepwise.path().join("conformance.yaml").exists());
     let report = read_json(&complete.path().join("report.json"));
     assert_eq!(read_json(&stepwise.path().join("report.json")), report);
 
@@ -389,20 +393,6 @@ fn no_command_overwrites_a_file_that_ackproof_did_not_write() {
     report_conformance(&dir, IMPLEMENTATION).expect_exit_code(2);
     assert!(run_into(&dir).expect_exit_code(2).stderr.contains("index.html"));
     assert_eq!(files.map(|file| fs::read_to_string(file).unwrap()), ["mine", "mine"]);
-}
-
-#[test]
-fn a_run_without_a_result_keeps_the_previous_one() {
-    let out = passing_run();
-    report_conformance(&out, IMPLEMENTATION).expect_exit_code(0);
-    let before = ackproof::judge(out.path()).unwrap();
-    for _ in 0..2 {
-        assert!(run_into(&out).expect_exit_code(3).stderr.contains("keeps the previous run"));
-        assert_eq!(ackproof::judge(out.path()).unwrap(), before);
-        for name in ["report.json", "conformance.yaml", "failed-attempt"] {
-            run(&["verify", arg(&out.path().join(name))]).expect_exit_code(0);
-        }
-    }
 }
 
 #[test]

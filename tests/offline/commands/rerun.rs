@@ -78,7 +78,9 @@ fn nothing_is_rerun_if_every_cell_passed() {
     let (output, out) = rerun(&earlier);
     output.expect_exit_code(0);
     assert!(output.stderr.contains("(1 cell)"), "{}", output.stderr);
-    assert!(fs::read_dir(out.path()).unwrap().next().is_none());
+    assert!(!out.path().join("plan.json").exists());
+    let junit = fs::read_to_string(out.path().join("junit.xml")).unwrap();
+    assert!(junit.contains(r#"failures="0" errors="0""#), "{junit}");
 }
 
 #[test]
@@ -90,8 +92,7 @@ fn the_evidence_of_the_earlier_run_is_not_overwritten() {
     without_engine(&["rerun", dir, "--out", &format!("{dir}/../{dir_name}")]).expect_exit_code(2);
     assert_eq!(earlier.read_file("run.json"), record);
     without_engine(&["rerun", "fixtures"]).expect_exit_code(2);
-    let wrong_workers =
-        ["rerun", dir, "--workers", "fixtures/suites/valid", "--out", "target/never"];
+    let wrong_workers = ["rerun", dir, "--workers", "fixtures/suites/valid"];
     let output = without_engine(&wrong_workers);
     output.expect_exit_code(2);
     assert!(output.stderr.contains("from the earlier run was not found"), "{}", output.stderr);

@@ -434,7 +434,7 @@ fn a_saved_report_is_a_baseline_for_the_shipped_suites() {
 #[test]
 fn no_command_turns_an_interrupted_run_into_a_success() {
     let saved = SavedRuns::unpack();
-    let [chaos, merged, merged_twice] = ["chaos", "merged", "again"].map(|name| saved.path(name));
+    let [chaos, merged, merged_twice] = ["chaos", "once", "again"].map(|name| saved.path(name));
     for (from, to) in [(&chaos, &merged), (&merged, &merged_twice)] {
         assert_stdout(
             &run(&["report", "merge", from, "--out", to]),
@@ -465,16 +465,16 @@ fn no_command_turns_an_interrupted_run_into_a_success() {
 #[test]
 fn an_older_merge_without_the_early_end_verifies_and_reports_it() {
     let saved = SavedRuns::unpack();
-    let [chaos, merged] = ["chaos", "merged"].map(|name| saved.path(name));
+    let [chaos, merged] = ["chaos", "once"].map(|name| saved.path(name));
     assert_stdout(&run(&["verify", &chaos]), 0, "ended early: the run was interrupted");
     run(&["report", "merge", &chaos, "--out", &merged]).expect_exit_code(130);
-    edit_json(Path::new(&saved.path("merged/merged.json")), |index| {
+    edit_json(Path::new(&saved.path("once/merged.json")), |index| {
         index["revision"] = 2.into();
     });
     run(&["judge", &merged]).expect_exit_code(130);
     run(&["verify", &merged]).expect_exit_code(0);
     // A merge of revision 2 set `cancelled` only if it had left a cell inconclusive.
-    let path = saved.path("merged/report.json");
+    let path = saved.path("once/report.json");
     let report = fs::read_to_string(&path).unwrap();
     fs::write(path, report.replace(r#""cancelled": true"#, r#""cancelled": false"#)).unwrap();
     assert_stdout(&run(&["verify", &merged]), 0, "ended early: the run was interrupted");
