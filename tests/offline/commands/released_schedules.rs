@@ -47,5 +47,5 @@ fn released_command_lines_keep_their_schedules() {
         assert_eq!(drawn.len(), released.len(), "{command}");
         checked_files += 1;
     }
-    assert!(checked_files >= 15, "{checked_files}");
+    assert!(checked_files >= 17, "{checked_files}");
 }
