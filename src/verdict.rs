@@ -67,7 +67,7 @@ pub const REPORT_VERSION: u32 = 2;
 
 /// Revision of the report wording, the verdict rules and the official scenario set. Increase it
 /// when any of them changes after a release, so that `verify` still accepts earlier runs.
-pub(crate) const REVISION: u32 = 7;
+pub(crate) const REVISION: u32 = 8;
 
 /// The record of the run itself (`run.json`), which is part of the evidence.
 /// The file also has a `revision`. The loader reads it and rejects any other extra key.

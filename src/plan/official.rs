@@ -10,7 +10,7 @@ use crate::names::{BrokerKind, Level};
 
 /// The set of each report revision, oldest first. Never edit a released set: saved reports
 /// depend on it.
-const SETS: [&str; 7] = [
+const SETS: [&str; 8] = [
     include_str!("official/revision-1.txt"),
     include_str!("official/revision-2.txt"),
     include_str!("official/revision-3.txt"),
@@ -18,6 +18,7 @@ const SETS: [&str; 7] = [
     include_str!("official/revision-5.txt"),
     include_str!("official/revision-6.txt"),
     include_str!("official/revision-7.txt"),
+    include_str!("official/revision-8.txt"),
 ];
 /// Stands for every client library without `client_options` of its own.
 const ANY_LIBRARY: &str = "*";
@@ -129,7 +130,7 @@ mod tests {
     use crate::suite::vocabulary::CONTRACT_VERSION;
 
     /// The sets up to this revision are released, so the test does not rewrite them.
-    const RELEASED_REVISION: usize = 6;
+    const RELEASED_REVISION: usize = 7;
 
     fn unpinned_target(broker: BrokerKind, library: &str) -> UnitTarget {
         UnitTarget {

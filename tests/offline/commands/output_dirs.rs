@@ -23,7 +23,7 @@ pub fn failing_fixture() -> RunFixture {
 }
 
 /// The revision that this version writes to `run.json`.
-pub const REVISION: u32 = 7;
+pub const REVISION: u32 = 8;
 
 /// Writes the histories, `plan.json` and `run.json` as a run would, but no report.
 pub fn write_evidence(mut fixture: RunFixture, dir: &Path) {
