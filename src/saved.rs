@@ -1,7 +1,9 @@
 //! Loads a saved run from its output directory: the plan, the run record and the histories.
 
 pub(crate) mod combine;
+mod damage;
 mod details;
+pub(crate) mod digests;
 pub(crate) mod limit;
 pub(crate) mod parts;
 mod shards;
@@ -14,6 +16,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
+use self::digests::{DIGESTS_KEY, VerdictDigests};
 use self::limit::SizeLimit;
 use crate::erased;
 use crate::evidence::History;
@@ -65,13 +68,13 @@ pub struct Evidence {
 /// Reads the evidence in `dir` and judges it.
 ///
 /// # Errors
-/// When the plan or the run record cannot be read. A damaged history affects only its own unit.
+/// When the run record cannot be read, or the plan or a history is missing or was changed.
 pub fn judge(dir: &Path) -> Result<RunReport, EvidenceError> {
-    parts::SavedRun::load(dir).map(|run| run.report)
+    parts::SavedRun::load_intact(dir).map(|run| run.report)
 }
 
-/// Reads the evidence in `dir`, with the same errors as [`judge`]. For a merged run, pass one of
-/// the folders in `parts/`.
+/// Reads the evidence in `dir`, with the reason for each history that cannot be used. For a merged
+/// run, pass one of the folders in `parts/`.
 pub fn read_evidence(dir: &Path) -> Result<Evidence, EvidenceError> {
     let VerifiedEvidence { plan, run, files, root_hash } = verify_hashes(dir)?;
     let load = |path: PathBuf| History::read(&path).map_err(|e| e.to_string());
@@ -90,12 +93,10 @@ pub(crate) struct VerifiedEvidence {
 fn verify_hashes(dir: &Path) -> Result<VerifiedEvidence, EvidenceError> {
     let plan = read_plan(dir)?;
     let run = read_run_record(dir)?;
-    let mut hashes = vec![name_and_hash(dir, PLAN_FILE)?, name_and_hash(dir, RUN_FILE)?];
-    let (_, plan_hash) = &hashes[0];
     // The plan defines every cell, so nothing can be judged if it was changed.
-    if *plan_hash != run.plan_sha256 {
-        return Err(evidence_error(&dir.join(PLAN_FILE), mismatch_reason("it", plan_hash)));
-    }
+    require_unchanged_plan(dir, &run)?;
+    let mut hashes =
+        vec![(PLAN_FILE.to_owned(), run.plan_sha256.clone()), name_and_hash(dir, RUN_FILE)?];
     let mut files = BTreeMap::new();
     for (unit_id, unit_run) in &run.units {
         let name = &unit_run.history;
@@ -119,6 +120,14 @@ fn verify_hashes(dir: &Path) -> Result<VerifiedEvidence, EvidenceError> {
         files.insert(unit_id.clone(), history);
     }
     Ok(VerifiedEvidence { plan, run, files, root_hash: root_hash(&hashes) })
+}
+
+fn require_unchanged_plan(dir: &Path, run: &RunRecord) -> Result<(), EvidenceError> {
+    let (_, hash) = name_and_hash(dir, PLAN_FILE)?;
+    if hash != run.plan_sha256 {
+        return Err(evidence_error(&dir.join(PLAN_FILE), mismatch_reason("it", &hash)));
+    }
+    Ok(())
 }
 
 /// A file's entry in the root hash.
@@ -157,6 +166,7 @@ struct RunFile {
     /// The revision of the run's reports, which is 1 if none is recorded.
     revision: u32,
     facts: Option<ServiceFacts>,
+    digests: Option<VerdictDigests>,
 }
 
 fn read_run_file(dir: &Path) -> Result<RunFile, EvidenceError> {
@@ -172,6 +182,8 @@ fn read_run_file(dir: &Path) -> Result<RunFile, EvidenceError> {
     };
     let is_unfinished = fields.remove(UNFINISHED_KEY) == Some(Value::Bool(true));
     let facts = fields.remove(SERVICE_KEY).map(|facts| parse_facts(&path, facts)).transpose()?;
+    let digests = fields.remove(DIGESTS_KEY).map(erased::from_value::<VerdictDigests>).transpose();
+    let digests = digests.map_err(|e| evidence_error(&path, format!("`{DIGESTS_KEY}`: {e}")))?;
     let mut record: RunRecord =
         erased::from_value(Value::Object(fields.clone())).map_err(|e| evidence_error(&path, e))?;
     let known_fields = serde_json::to_value(&record).map_err(|e| evidence_error(&path, e))?;
@@ -187,7 +199,7 @@ fn read_run_file(dir: &Path) -> Result<RunFile, EvidenceError> {
             }
         }
     }
-    Ok(RunFile { record, revision, facts })
+    Ok(RunFile { record, revision, facts, digests })
 }
 
 fn parse_facts(path: &Path, facts: Value) -> Result<ServiceFacts, EvidenceError> {

@@ -21,7 +21,6 @@ mod chaos;
 pub mod client_behaviour;
 pub mod command;
 mod control;
-pub(crate) mod corrections;
 pub mod crash_map;
 pub(crate) mod diagnosis;
 mod facts;
@@ -70,7 +69,7 @@ pub const REPORT_VERSION: u32 = 2;
 pub(crate) const REVISION: u32 = 8;
 
 /// The record of the run itself (`run.json`), which is part of the evidence.
-/// The file also has a `revision`. The loader reads it and rejects any other extra key.
+/// The file has further keys, such as `revision`. The loader reads them, and rejects unknown ones.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RunRecord {
     pub version: u32,

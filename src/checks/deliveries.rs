@@ -103,20 +103,6 @@ impl DeliveriesSpec {
         matches!(self.count, Bound::AtLeast(2..) | Bound::Exactly(2..))
     }
 
-    /// Whether a lower bound is met by self-reported deliveries only.
-    pub(crate) fn is_only_self_reported(&self, history: &History, scope: &Scope) -> bool {
-        let (Bound::AtLeast(min) | Bound::Exactly(min @ 2..)) = self.count else {
-            return false;
-        };
-        let reported_counts = count_deliveries(history);
-        let is_unverified = |event: &String| {
-            let reported = reported_counts.get(event).copied().unwrap_or(0);
-            reported >= min && self.verified_count(history, scope, event, reported).count < min
-        };
-        !broker_total_matches(history, &reported_counts)
-            && history.event_ids(self.of).iter().any(is_unverified)
-    }
-
     /// The most deliveries that the database or the broker proves. That can exceed an upper bound,
     /// but cannot prove one, so a result for an upper bound counts as self-reported.
     fn verified_count(

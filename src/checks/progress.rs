@@ -96,12 +96,6 @@ impl FaultWindow {
 }
 
 impl ProgressSpec {
-    /// Whether one of its events was published too late to have an effect during the fault.
-    pub(crate) fn has_late_publish(&self, history: &History) -> bool {
-        let Some(window) = self.window(history) else { return false };
-        history.event_ids(self.of).iter().any(|event| window.is_missed_by_publish(history, event))
-    }
-
     fn window(&self, history: &History) -> Option<FaultWindow> {
         use FaultStage::{Cut, Gathered, Healed, Held, ServerBack, Slowed, Triggered, Withheld};
         let mut stages = stages_of(history, &self.during).into_iter();

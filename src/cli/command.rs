@@ -122,8 +122,8 @@ enum Command {
     },
     /// Check that a report matches its recorded evidence, without changing any file.
     Verify {
-        /// Verify this report.json, conformance.yaml or output directory. The evidence must be in
-        /// the same directory as the report.
+        /// Verify this report.json or conformance.yaml, or every report in this output directory.
+        /// The evidence must be in the same directory as the report.
         report: PathBuf,
         /// Require the evidence to have this root hash, which you stored separately.
         #[arg(long, value_name = "ROOTHASH")]

@@ -11,6 +11,7 @@ use crate::drivers::pipeline::output_dir;
 use crate::reports::{self, JSON_FILE};
 use crate::saved::EvidenceError;
 use crate::saved::limit::SizeLimit;
+use crate::saved::parts::SavedRun;
 
 /// The new name of a report that does not match the evidence.
 const BACKUP_FILE: &str = "report.json.former";
@@ -51,25 +52,25 @@ fn load(dir: &Path) -> Result<(DirectoryLock, Option<Vec<u8>>, RejudgedRun), Evi
     let lock = DirectoryLock::acquire(dir)?;
     let path = dir.join(JSON_FILE);
     let previous = if path.is_file() { Some(SizeLimit::REPORT.read_bytes(&path)?) } else { None };
-    Ok((lock, previous, RejudgedRun::load(dir)?))
+    Ok((lock, previous, RejudgedRun::new(SavedRun::load_intact(dir)?, dir)))
 }
 
 /// Backs up a report that differs from the new one. Returns the explanation and an exit code.
 fn supersede(dir: &Path, rejudged: &RejudgedRun, previous: &[u8]) -> (String, u8) {
     let stored = StoredDocument::read(&dir.join(JSON_FILE)).ok();
-    let corrected = match stored.map(|stored| stored.check(rejudged)) {
-        Some(differences) if differences.unexplained.is_empty() => differences.corrected,
+    let changed = match stored.map(|stored| stored.check(rejudged)) {
+        Some(differences) if differences.edits.is_empty() => differences.results,
         _ => {
             let backup = back_up(dir, BACKUP_FILE, previous);
             return (format!("judged again: the report DIFFERS; {backup}"), exit::INCONCLUSIVE);
         }
     };
     let backup = back_up(dir, &format!("{JSON_FILE}.revision-{}", rejudged.run.revision), previous);
-    if corrected.is_empty() {
+    if changed.is_empty() {
         return (format!("judged again: same results in the current wording; {backup}"), exit::OK);
     }
-    let heading = "judged again: rules corrected since this run change results";
-    (format!("{}\n{backup}", output::format_list(heading, &corrected)), exit::INCONCLUSIVE)
+    let heading = "judged again: this version gives the older run other results";
+    (format!("{}\n{backup}", output::format_list(heading, &changed)), exit::INCONCLUSIVE)
 }
 
 /// Renames `report.json` to the first free name of `BASE`, `BASE.2` and so on. Returns a message

@@ -92,16 +92,19 @@ fn write_merged_run(
     };
     fs::create_dir_all(out).map_err(|e| format!("{}: {e}", out.display()))?;
     let _lock = output_dir::lock(out.to_owned())?;
-    let mut index =
-        MergeIndex { version: MERGED_VERSION, revision: REVISION, parts: BTreeSet::new() };
+    let mut index = MergeIndex {
+        version: MERGED_VERSION,
+        revision: REVISION,
+        parts: BTreeSet::new(),
+        verdicts: None,
+    };
     for part in parts {
         copy_part(&part, out).map_err(|e| format!("cannot copy {}: {e}", part.dir.display()))?;
         index.parts.insert(part.name);
     }
     output_files::remove(out, &output_files::documents(out))?;
     reports::write_atomically(out, MERGED_FILE, &json::to_pretty_string(&index)?)?;
-    let run = SavedRun::load(out)?;
-    let details = run.details(out);
+    let (run, details) = SavedRun::seal(out)?;
     output_dir::write_reports(out, &run.report, &details)?;
     for name in earlier_parts.difference(&index.parts) {
         let dir = out.join(PARTS_DIR).join(name);

@@ -16,7 +16,7 @@ use crate::reports::conformance::profile_result::ProfileResult;
 use crate::reports::conformance::standings::{Assessment, Standing};
 use crate::reports::conformance::{CONFORMANCE_FILE, Conformance, Implementation, LevelCounts};
 use crate::reports::html::conformance::{CONFORMANCE_PAGE, ConformancePage};
-use crate::reports::write_atomically;
+use crate::reports::{checksum, write_atomically};
 use crate::saved::limit::SizeLimit;
 use crate::saved::parts::{SavedRun, fingerprints};
 use crate::suite::parse::parse_document;
@@ -74,12 +74,18 @@ fn write_conformance(dir: &Path, implementation_file: &Path) -> Result<String, S
     implementation.validate().map_err(with_path)?;
     let _lock = DirectoryLock::acquire(dir).map_err(|e| format!("cannot judge: {e}"))?;
     let run = SavedRun::load(dir).map_err(|e| format!("cannot judge: {e}"))?;
+    let damaged = run.damaged_cells();
+    if !damaged.is_empty() {
+        let heading = "cannot judge: damaged evidence; rerun these cells and merge the results";
+        return Err(output::format_list(heading, &damaged));
+    }
     let file = conformance_file(&run, &run.report, implementation);
     let unofficial = file.coverage.clone().unwrap_or_default().unofficial;
-    let assessment = Assessment::of(&run.report, &unofficial, oldest_revision(&run));
+    let assessment = Assessment::of(&run.report, &unofficial, run.oldest_revision());
     let plans = run.parts.iter().map(|part| &part.evidence.plan).collect();
     let page = ConformancePage { file: &file, report: &run.report, assessment: &assessment, plans };
-    let documents = [(CONFORMANCE_FILE, file.to_yaml()?), (CONFORMANCE_PAGE, page.render())];
+    let page = checksum::append(page.render(), &run.report.run.root_hash);
+    let documents = [(CONFORMANCE_FILE, file.to_yaml()?), (CONFORMANCE_PAGE, page)];
     for (name, text) in &documents {
         output_files::check_writable(dir, name)
             .and_then(|()| write_atomically(dir, name, text))
@@ -171,13 +177,8 @@ pub(super) fn conformance_file(
     implementation: Implementation,
 ) -> ConformanceFile {
     let scenarios = fingerprints(run.parts.iter().map(|part| &part.evidence.plan));
-    let revision = oldest_revision(run);
+    let revision = run.oldest_revision();
     ConformanceFile::from_report(report, &scenarios, &run.plan_sha256(), revision, implementation)
-}
-
-/// A rerun keeps the scenarios of the run that it repeats.
-fn oldest_revision(run: &SavedRun) -> u32 {
-    run.parts.iter().map(|part| part.revision).min().unwrap_or(run.revision)
 }
 
 fn compare_documents(paths: &[PathBuf]) -> Result<String, String> {

@@ -1,7 +1,9 @@
-//! `ackproof verify`: checks a `report.json` or `conformance.yaml` against the evidence in its
-//! directory, and lists the differences. It changes no file.
+//! `ackproof verify`: checks the reports of a run against the evidence in their directory, and
+//! lists the differences. It changes no file.
 
+mod conformance;
 mod fields;
+mod pages;
 pub(super) mod rejudge;
 
 use std::path::Path;
@@ -12,72 +14,94 @@ use self::rejudge::{Differences, RejudgedRun};
 use super::exit;
 use super::output::{self, format_list};
 use crate::drivers::pipeline::output_dir;
-use crate::names::Cause;
 use crate::reports::conformance::CONFORMANCE_FILE;
 use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::json::{self, Document, ReportFile};
 use crate::reports::{JSON_FILE, early_end_reason};
 use crate::saved::limit::SizeLimit;
 use crate::saved::parse_versioned;
+use crate::saved::parts::SavedRun;
 use crate::verdict::{REPORT_VERSION, REVISION};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// Judges the evidence again, and compares the result with the report at `path` and with a root
-/// hash that the user stored separately. Returns the exit code.
+/// Judges the evidence again, and compares the result with the report or directory at `path`, and
+/// with a root hash that the user stored separately. Returns the exit code.
 pub fn verify(path: &Path, expected_hash: Option<&RootHash>) -> u8 {
-    warn_of_unchecked_report(path);
-    let path = if path.is_dir() { path.join(JSON_FILE) } else { path.to_owned() };
-    let stored = match StoredDocument::read(&path) {
+    let file = if path.is_dir() { path.join(JSON_FILE) } else { path.to_owned() };
+    let stored = match StoredDocument::read(&file) {
         Ok(stored) => stored,
         Err(error) => {
             let message = format!("not a valid report.json or conformance.yaml: {error}");
             return output::fail(exit::USAGE, message);
         }
     };
-    let dir = output_dir::directory_of(&path);
-    let mut rejudged = match RejudgedRun::load(dir) {
-        Ok(rejudged) => rejudged,
+    let dir = output_dir::directory_of(&file);
+    let rejudged = match SavedRun::judge(dir) {
+        Ok(run) => RejudgedRun::new(run, dir),
         Err(error) => {
             let text = format!("NOT verified: cannot load the evidence: {error}");
             return output::print_result(&text, exit::FAILED);
         }
     };
-    let ended_early = early_end_reason(&rejudged.run.report);
-    // An older merge may omit the early end, unless `judge` has rewritten its report since.
-    if ended_early.is_some() && !stored.check(&rejudged).unexplained.is_empty() {
-        rejudged.run.apply_revision_2_early_end(dir);
-    }
-    let report = &rejudged.run.report;
-    let hash = &report.run.root_hash;
-    let mut differences = Vec::new();
+    let run = &rejudged.run.report.run;
+    let mut differences = Differences::default();
     if let Some(RootHash(expected)) = expected_hash
-        && expected != hash
+        && *expected != run.root_hash
     {
-        differences.push(format!("root hash: {expected} was expected, the evidence has {hash}"));
+        let hash = &run.root_hash;
+        let difference = format!("root hash: {expected} was expected, the evidence has {hash}");
+        differences.edits.push(difference);
     }
-    let damaged = report.cells.iter().filter(|cell| cell.cause == Some(Cause::DamagedEvidence));
-    differences.extend(damaged.map(|cell| format!("cells[{}]: {}", cell.id, cell.reason)));
-    let Differences { unexplained, corrected } = stored.check(&rejudged);
-    differences.extend(unexplained);
-    if report.run.ackproof != VERSION {
-        let version = &report.run.ackproof;
+    differences.edits.extend(rejudged.check_evidence());
+    differences.add("", stored.check(&rejudged));
+    if let Content::Report { document, .. } = &stored.content
+        && path.is_dir()
+    {
+        differences.edits.extend(pages::check(dir, document, rejudged.run.revision));
+        differences.add(&format!("{CONFORMANCE_FILE}: "), check_conformance_in(dir, &rejudged));
+    }
+    if run.ackproof != VERSION {
+        let version = &run.ackproof;
         output::message(&format!("the run was recorded by ackproof {version}; this is {VERSION}"));
     }
-    let (mut text, code) = if !differences.is_empty() {
+    print_differences(&differences, &rejudged)
+}
+
+fn check_conformance_in(dir: &Path, rejudged: &RejudgedRun) -> Differences {
+    let path = dir.join(CONFORMANCE_FILE);
+    if path.symlink_metadata().is_err() {
+        return Differences::default();
+    }
+    match StoredDocument::read(&path) {
+        Ok(stored) => stored.check(rejudged),
+        Err(error) => Differences { edits: vec![error], results: Vec::new() },
+    }
+}
+
+/// Prints the result, and returns the exit code.
+fn print_differences(differences: &Differences, rejudged: &RejudgedRun) -> u8 {
+    let report = &rejudged.run.report;
+    let hash = &report.run.root_hash;
+    let Differences { edits, results } = differences;
+    let (mut text, code) = if !edits.is_empty() {
         let heading = "NOT verified: the report and the evidence differ";
-        (format_list(heading, &differences), exit::FAILED)
-    } else if !corrected.is_empty() {
-        let heading = "inconclusive: rules corrected since this run change results";
-        let list = format_list(heading, &corrected);
+        (format_list(heading, &[edits.as_slice(), results.as_slice()].concat()), exit::FAILED)
+    } else if !results.is_empty() {
+        let list = format_list("inconclusive: this version gives the run other results", results);
+        let cause = match rejudged.run.digests {
+            Some(_) => "a rule has changed since the run",
+            None => "either a rule has changed since the run, or the report was edited",
+        };
         let help = "regenerate the report with `ackproof judge` or `ackproof report conformance`";
-        (format!("{list}\nthe rest matches; root hash {hash}\n{help}"), exit::INCONCLUSIVE)
+        let text = format!("{list}\nthe rest matches; root hash {hash}\n{cause}; {help}");
+        (text, exit::INCONCLUSIVE)
     } else {
         let count = report.cells.len();
         let verdicts = if count == 1 { "verdict matches" } else { "verdicts match" };
         (format!("verified: {count} {verdicts} the evidence; root hash {hash}"), exit::OK)
     };
-    if let Some(reason) = ended_early {
+    if let Some(reason) = early_end_reason(report) {
         text.push_str(&format!("\nended early: {reason}"));
     }
     if rejudged.is_older_revision() {
@@ -88,15 +112,6 @@ pub fn verify(path: &Path, expected_hash: Option<&RootHash>) -> u8 {
         ));
     }
     output::print_result(&text, code)
-}
-
-/// A directory stands for its `report.json`, which says nothing about a conformance report there.
-fn warn_of_unchecked_report(dir: &Path) {
-    let report = dir.join(CONFORMANCE_FILE);
-    if report.is_file() {
-        let report = report.display();
-        output::message(&format!("warning: {report} is not checked; to verify it, pass its path"));
-    }
 }
 
 /// A document to verify.
@@ -137,15 +152,13 @@ impl StoredDocument {
     pub(super) fn check(&self, rejudged: &RejudgedRun) -> Differences {
         let mut differences = match &self.content {
             Content::Report { document, service } => {
-                let mut differences = rejudged.check_report(document);
-                differences.unexplained.extend(rejudged.check_service(service.as_ref()));
-                differences
+                rejudged.check_report(document, service.as_ref())
             }
-            Content::Conformance(file) => rejudged.check_conformance(file),
+            Content::Conformance(file) => conformance::check(file, rejudged),
         };
         if !self.is_canonical {
             let difference = "the file was reformatted or has a duplicate key";
-            differences.unexplained.push(difference.to_owned());
+            differences.edits.push(difference.to_owned());
         }
         differences
     }

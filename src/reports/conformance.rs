@@ -29,10 +29,6 @@ const SUBSET_OPTIONS: [&str; 4] = ["--filter", "--shard", "--without", "--only-c
 /// Profiles that have every core scenario.
 const FULL_PROFILES: [&str; 3] = ["core", "extended", "all"];
 
-/// Older documents have no `standings`, and call a run of a conformance profile partial. They must
-/// still verify.
-const STANDINGS_REVISION: u32 = 7;
-
 /// The conformance results of one implementation.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(deny_unknown_fields, transform = coverage::add_to_schema)]
@@ -153,18 +149,16 @@ impl Conformance {
     ) -> Self {
         let fingerprints = Fingerprints::from_suite_hash(&report.run.suite_hash);
         let coverage = Coverage::measure(report, fingerprints.as_ref(), REVISION);
-        coverage
-            .apply(report, Self::without_coverage(report, plan_sha256, REVISION, implementation))
+        coverage.apply(report, Self::without_coverage(report, plan_sha256, implementation))
     }
 
     /// The results of the cells that ran, regardless of the official scenario set.
-    pub(crate) fn without_coverage(
+    fn without_coverage(
         report: &RunReport,
         plan_sha256: &str,
-        revision: u32,
         implementation: Implementation,
     ) -> Self {
-        let partial = partial_reasons(report, revision);
+        let partial = partial_reasons(report);
         let mut cells_by_level: BTreeMap<Level, Vec<&CellReport>> = BTreeMap::new();
         for cell in &report.cells {
             cells_by_level.entry(cell.level).or_default().push(cell);
@@ -206,11 +200,10 @@ impl Conformance {
     }
 }
 
-fn partial_reasons(report: &RunReport, revision: u32) -> Vec<String> {
+fn partial_reasons(report: &RunReport) -> Vec<String> {
     let profile = &report.run.profile;
     let mut reasons = subset_options(report);
-    let has_own_result =
-        revision >= STANDINGS_REVISION && ConformanceProfile::named(profile).is_some();
+    let has_own_result = ConformanceProfile::named(profile).is_some();
     if !FULL_PROFILES.contains(&profile.as_str()) && !has_own_result {
         reasons.push(format!("profile {profile} has only some core scenarios"));
     }

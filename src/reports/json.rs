@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use std::io;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::service::result::ServiceResult;
 use super::text::needs_escape;
@@ -35,7 +35,7 @@ pub struct Document {
     pub crash_map: Option<CrashMap>,
 }
 
-/// The whole file. [`Document`] is released, so it cannot gain a field.
+/// The whole file: a [`Document`] and its `service` object.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ReportFile {
@@ -208,6 +208,15 @@ pub(crate) fn render_with(
     let Document { version, run, cells, summary, crash_map } = document(report);
     let service = service.map(serde_json::to_value).transpose()?;
     to_pretty_string(&ReportFile { version, run, cells, summary, crash_map, service })
+}
+
+/// The whole content of `report.json`.
+pub(crate) fn to_value(document: &Document, service: Option<&Value>) -> Value {
+    let mut value = json!(document);
+    if let Some(service) = service {
+        value["service"] = service.clone();
+    }
+    value
 }
 
 /// Indented JSON with a final line feed. Characters that are unsafe in a terminal are escaped.

@@ -259,6 +259,57 @@ fn escaped_property(name: &str, value: &str) -> Property {
     Property::new(escape_line(name), escape_line(value))
 }
 
+/// The result that a stored document gives a cell.
+pub(crate) struct StoredCase {
+    pub cell_id: String,
+    /// The name of its element: `failure`, `error` or `skipped`. `None` if it passed.
+    pub element: Option<&'static str>,
+    /// The value of its property `outcome`.
+    pub outcome: Option<String>,
+}
+
+/// The cells of a stored document. `None` if it is invalid, or its totals are not its cases'.
+pub(crate) fn read_cases(text: &str) -> Option<Vec<StoredCase>> {
+    let document = Report::deserialize_from_str(text).ok()?;
+    let mut totals = [0; 3];
+    for suite in &document.test_suites {
+        let cases = &suite.test_cases;
+        let count = |name: &str| cases.iter().filter(|case| element(case) == Some(name)).count();
+        let counts = [cases.len(), count("failure"), count("error")];
+        if counts != [suite.tests, suite.failures, suite.errors] {
+            return None;
+        }
+        for (total, count) in totals.iter_mut().zip(counts) {
+            *total += count;
+        }
+    }
+    let cases = document.test_suites.iter().flat_map(|suite| &suite.test_cases);
+    // An error of the whole run has no class.
+    let cells = cases.filter(|case| case.classname.is_some()).map(stored_case);
+    (totals == [document.tests, document.failures, document.errors]).then(|| cells.collect())
+}
+
+fn stored_case(case: &TestCase) -> StoredCase {
+    let property = |name: &str| {
+        let found = case.properties.iter().find(|property| property.name.as_str() == name);
+        found.map(|property| property.value.as_str().to_owned())
+    };
+    StoredCase {
+        cell_id: property("id").unwrap_or_else(|| case.name.as_str().to_owned()),
+        element: element(case),
+        outcome: property("outcome"),
+    }
+}
+
+fn element(case: &TestCase) -> Option<&'static str> {
+    match &case.status {
+        TestCaseStatus::Success { .. } => None,
+        TestCaseStatus::NonSuccess { kind: NonSuccessKind::Failure, .. } => Some("failure"),
+        TestCaseStatus::NonSuccess { kind: NonSuccessKind::Error, .. } => Some("error"),
+        TestCaseStatus::Skipped { .. } => Some("skipped"),
+    }
+}
+
 /// A test case of a report other than a run's, such as the output of `diff`.
 pub(crate) struct SimpleCase {
     pub name: String,

@@ -13,6 +13,7 @@ use crate::verdict::series::TimeSeries;
 
 mod broker_errors;
 pub(crate) mod cell_progress;
+pub(crate) mod checksum;
 pub(crate) mod ci_log;
 pub mod client_comparison;
 pub(crate) mod command_result;
@@ -46,7 +47,7 @@ pub const JSON_FILE: &str = "report.json";
 pub const SUMMARY_FILE: &str = "summary.md";
 pub const HTML_FILE: &str = "index.html";
 
-/// What the evidence shows beyond a [`RunReport`], which is released and cannot gain a field.
+/// What the evidence shows beyond a [`RunReport`].
 #[derive(Debug)]
 pub(crate) struct RunDetails {
     pub notes: NotesByCell,
@@ -55,7 +56,7 @@ pub(crate) struct RunDetails {
 }
 
 impl RunDetails {
-    /// For the released functions, which get no evidence.
+    /// For the functions that get no evidence.
     fn from_report(report: &RunReport) -> Self {
         Self { notes: notes::recover(report), service: None }
     }
@@ -73,7 +74,7 @@ struct Diagnostics {
 }
 
 impl Diagnostics {
-    /// For the released functions, which get no output directory.
+    /// For the functions that get no output directory.
     fn from_report(report: &RunReport) -> Self {
         Self { notes: notes::recover(report), ..Self::default() }
     }
@@ -124,6 +125,10 @@ pub(crate) fn write_all_with(
     for (name, render) in FORMATS {
         let result = may_write(dir, name)
             .and_then(|()| render(report, &diagnostics, naming))
+            .map(|text| match name {
+                JSON_FILE => text,
+                _ => checksum::append(text, &report.run.root_hash),
+            })
             .and_then(|text| write_atomically(dir, name, &text));
         if let Err(error) = result {
             let message = format!("cannot write {name}: {error}");

@@ -58,7 +58,7 @@ pub(super) fn merged_report(parts: &[RunPart], root_hash: String) -> Result<RunR
     run.left_out.extend(
         missing_shards(parts).into_iter().map(|word| ExcludedCells { word, cells: Vec::new() }),
     );
-    inherit_early_ends(&mut run, parts, keeps_early_end);
+    inherit_early_ends(&mut run, parts);
     let mut cells = Vec::new();
     for (index, cell) in effective_results(parts).into_values() {
         let mut cell = cell.clone();
@@ -74,18 +74,14 @@ pub(super) fn merged_report(parts: &[RunPart], root_hash: String) -> Result<RunR
     Ok(RunReport { version: first.report.version, run, cells, summary, crash_map })
 }
 
-/// Sets `cancelled` and `stopped_after` from the parts of the results that `inherits` selects.
-pub(super) fn inherit_early_ends(
-    run: &mut RunInfo,
-    parts: &[RunPart],
-    inherits: fn(&RunPart, &CellReport) -> bool,
-) {
+/// Sets `cancelled` and `stopped_after` from the parts whose early end no rerun has made up for.
+fn inherit_early_ends(run: &mut RunInfo, parts: &[RunPart]) {
     run.cancelled = false;
     run.stopped_after = None;
     for (index, cell) in effective_results(parts).into_values() {
         let part = &parts[index];
         let RunInfo { cancelled, stopped_after, .. } = &part.report.run;
-        if (*cancelled || stopped_after.is_some()) && inherits(part, cell) {
+        if (*cancelled || stopped_after.is_some()) && keeps_early_end(part, cell) {
             run.cancelled |= *cancelled;
             run.stopped_after = run.stopped_after.take().or_else(|| stopped_after.clone());
         }

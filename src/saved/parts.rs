@@ -7,18 +7,18 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::combine::MergeError;
+use super::digests::VerdictDigests;
 use super::{
     EvidenceError, PLAN_FILE, RUN_FILE, RunFile, VerifiedEvidence, combine, evidence_error,
     evidence_path, name_and_hash,
 };
 use crate::evidence::hashing::root_hash;
 use crate::evidence::source::HistorySource;
-use crate::names::Outcome;
 use crate::plan::Plan;
 use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
 use crate::reports::service::facts::ServiceFacts;
 use crate::verdict::notes::NotesByCell;
-use crate::verdict::{self, CellReport, REVISION, RunEvidence, RunReport};
+use crate::verdict::{self, REVISION, RunEvidence, RunReport};
 
 pub(crate) const MERGED_FILE: &str = "merged.json";
 pub(crate) const MERGED_VERSION: u32 = 1;
@@ -33,6 +33,8 @@ pub(crate) struct MergeIndex {
     pub(crate) revision: u32,
     /// The names of the folders in `parts/`.
     pub(crate) parts: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) verdicts: Option<VerdictDigests>,
 }
 
 impl MergeIndex {
@@ -68,12 +70,13 @@ pub(crate) struct RunPart {
     pub(crate) notes: NotesByCell,
     /// Absent unless a run of a service ended normally, in a release that saves them.
     pub(crate) facts: Option<ServiceFacts>,
+    digests: Option<VerdictDigests>,
 }
 
 impl RunPart {
     fn load(dir: &Path) -> Result<Self, EvidenceError> {
         let evidence = super::verify_hashes(dir)?;
-        let RunFile { revision, facts, .. } = super::read_run_file(dir)?;
+        let RunFile { revision, facts, digests, .. } = super::read_run_file(dir)?;
         let VerifiedEvidence { plan, run, files, root_hash: actual_hash } = &evidence;
         let mut hashes =
             vec![(PLAN_FILE.to_owned(), run.plan_sha256.clone()), name_and_hash(dir, RUN_FILE)?];
@@ -88,6 +91,7 @@ impl RunPart {
             report,
             notes,
             facts,
+            digests,
         })
     }
 
@@ -103,18 +107,22 @@ pub(crate) struct SavedRun {
     pub(crate) parts: Vec<RunPart>,
     pub(crate) report: RunReport,
     pub(crate) revision: u32,
+    /// Absent before revision 8, and if the run was killed.
+    pub(crate) digests: Option<VerdictDigests>,
 }
 
 impl SavedRun {
-    pub(crate) fn load(dir: &Path) -> Result<Self, EvidenceError> {
+    /// Judges the evidence as it is: a damaged history makes its cells inconclusive, even one that
+    /// had failed. A command that presents the result as the run's own uses [`Self::load`].
+    pub(crate) fn judge(dir: &Path) -> Result<Self, EvidenceError> {
         if !is_merged(dir) {
             let part = RunPart::load(dir)?;
             let report = part.report.clone();
-            return Ok(Self { revision: part.revision, parts: vec![part], report });
+            let digests = part.digests.clone();
+            return Ok(Self { revision: part.revision, parts: vec![part], report, digests });
         }
         let index = MergeIndex::read(dir)?;
         let mut parts = Vec::new();
-        let mut hashes = vec![name_and_hash(dir, MERGED_FILE)?];
         for name in &index.parts {
             let run_file = evidence_path(dir, &format!("{PARTS_DIR}/{name}/{RUN_FILE}"))?;
             let part = RunPart::load(&dir.join(PARTS_DIR).join(name))?;
@@ -124,22 +132,17 @@ impl SavedRun {
                     "the part was changed after the merge; merge again",
                 ));
             }
-            hashes.push((part.folder(), part.evidence.root_hash.clone()));
             parts.push(part);
         }
         combine::sort_by_start(&mut parts);
-        let report = combine::merged_report(&parts, root_hash(&hashes))
+        let report = combine::merged_report(&parts, merged_root_hash(dir, &parts)?)
             .map_err(|e| evidence_error(dir, e))?;
-        Ok(Self { parts, report, revision: index.revision })
+        Ok(Self { parts, report, revision: index.revision, digests: index.verdicts })
     }
 
-    /// Reproduces how a merge of revision 2 set `cancelled` and `stopped_after`: only from the
-    /// parts of inconclusive cells. Changes no other run.
-    pub(crate) fn apply_revision_2_early_end(&mut self, dir: &Path) {
-        if is_merged(dir) && self.revision == 2 {
-            let inherits = |_: &RunPart, cell: &CellReport| cell.outcome == Outcome::Inconclusive;
-            combine::inherit_early_ends(&mut self.report.run, &self.parts, inherits);
-        }
+    /// The revision of the oldest part. A rerun keeps the scenarios of the run that it repeats.
+    pub(crate) fn oldest_revision(&self) -> u32 {
+        self.parts.iter().map(|part| part.revision).min().unwrap_or(self.revision)
     }
 
     /// The hash of the plan, or one hash over the plans of all parts.
@@ -176,20 +179,35 @@ impl SavedRun {
     }
 }
 
+pub(super) fn merged_root_hash(dir: &Path, parts: &[RunPart]) -> Result<String, EvidenceError> {
+    let mut hashes = vec![name_and_hash(dir, MERGED_FILE)?];
+    hashes.extend(parts.iter().map(|part| (part.folder(), part.evidence.root_hash.clone())));
+    Ok(root_hash(&hashes))
+}
+
 pub(crate) fn is_merged(dir: &Path) -> bool {
     dir.join(MERGED_FILE).exists() && !dir.join(PLAN_FILE).exists()
 }
 
-/// The plan of each part, without reading any history.
+/// The plan of each part, without judging it.
 pub(crate) fn read_plans(dir: &Path) -> Result<Vec<Plan>, EvidenceError> {
     if !is_merged(dir) {
-        return Ok(vec![super::read_plan(dir)?]);
+        return Ok(vec![read_unchanged_plan(dir)?]);
     }
     MergeIndex::read(dir)?
         .parts
         .iter()
-        .map(|name| super::read_plan(&dir.join(PARTS_DIR).join(name)))
+        .map(|name| read_unchanged_plan(&dir.join(PARTS_DIR).join(name)))
         .collect()
+}
+
+/// Reads a plan, and checks its hash. A baseline may be kept without the record that has it.
+fn read_unchanged_plan(dir: &Path) -> Result<Plan, EvidenceError> {
+    let plan = super::read_plan(dir)?;
+    if let Ok(record) = super::read_run_record(dir) {
+        super::require_unchanged_plan(dir, &record)?;
+    }
+    Ok(plan)
 }
 
 pub(crate) fn fingerprints<'a>(plans: impl IntoIterator<Item = &'a Plan>) -> Fingerprints {

@@ -146,6 +146,6 @@ pub(super) fn has_redelivery(history: &History) -> bool {
         || has_redelivery_to_service(history)
 }
 
-pub(super) fn has_redelivery_to_service(history: &History) -> bool {
+fn has_redelivery_to_service(history: &History) -> bool {
     count_proxied_deliveries(history).values().any(|deliveries| *deliveries > 1)
 }

@@ -52,13 +52,6 @@ pub(super) enum WorkState {
     CrashLoop,
 }
 
-/// The unfinished work in a whole history, if one of its waits timed out.
-pub(super) fn unfinished_work(unit: &Unit, history: &History) -> Option<UnfinishedWork> {
-    let progress = Progress::from_slice(unit, history)?;
-    let backlog = Backlog::from_slice(unit, history, &progress)?;
-    backlog.into_unfinished_work(unit, history, SettingNames::KEYS)
-}
-
 /// Sorts event ids in workload order, also beyond `e-9999`.
 type EventSortKey = (usize, String);
 

@@ -62,14 +62,6 @@ pub(crate) fn race_of(
     }
 }
 
-pub(super) fn lacks_witness(unit: &Unit, history: &History, source: HistorySource<'_>) -> bool {
-    match overlap_verdict(unit, history, source) {
-        Some(verdict) => verdict.is_err_and(|obstacle| obstacle.lacks_witness()),
-        None => witnessed_spec(unit, history, source)
-            .is_some_and(|spec| spec.learned.testimony.lack.is_some()),
-    }
-}
-
 /// What must change in the plan before a unit has its verdict.
 pub(crate) enum Pending {
     /// Empty if it only waits for an overlap.

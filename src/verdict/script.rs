@@ -65,7 +65,7 @@ pub(crate) fn diagnose(unit: &Unit, history: &History) -> promises::Diagnosis {
     promises::Diagnosis::of(&model_setup(unit, script, history), script, history)
 }
 
-pub(super) fn model_setup(unit: &Unit, script: &Script, history: &History) -> Setup {
+fn model_setup(unit: &Unit, script: &Script, history: &History) -> Setup {
     let is_pulsar = unit.broker == BrokerKind::Pulsar;
     let mut destinations = unit.topology.destinations.values();
     let is_shared = destinations.any(|destination| destination.subscription.is_shared());

@@ -102,7 +102,7 @@ fn unreported_effects<'a>(
 
 /// Whether this is a valid event id that the workload does not have. No delivery can exist for it,
 /// so the checks decide about its effect. An id of another form may come from the wrong column.
-pub(super) fn is_outside_workload(event: &str, planned: usize) -> bool {
+fn is_outside_workload(event: &str, planned: usize) -> bool {
     ordinal_of(event).is_some_and(|ordinal| ordinal as usize > planned)
 }
 

@@ -47,7 +47,7 @@ impl UnfiredFault {
 
 /// Whether a fault waited for a request in vain, and no other fault acted. An intercepted request
 /// was disturbed even if its trigger was never recorded.
-pub(super) fn has_unfired_fault(unit: &Unit, history: &History) -> bool {
+fn has_unfired_fault(unit: &Unit, history: &History) -> bool {
     let awaits_request =
         |fault: &FaultSpec| fault.triggering_worker().is_some() && fault.failpoint().is_none();
     let is_injection = |event: &Event| matches!(event, Event::Fault(_) | Event::Intercepted { .. });

@@ -417,11 +417,7 @@ impl<'a> JudgedUnit<'a> {
 
 /// Whether events were lost, and only network faults are not confirmed as healed. A consumer
 /// that drops its work never reconnects, so no traffic can confirm the heal.
-pub(super) fn is_lost_during_cut(
-    unit: &Unit,
-    reports: &[FaultReport],
-    marks: &EventAnomalies,
-) -> bool {
+fn is_lost_during_cut(unit: &Unit, reports: &[FaultReport], marks: &EventAnomalies) -> bool {
     let faults = unit.scope.faults.iter().zip(reports);
     let mut unhealed = faults.filter(|(_, report)| report.healed == Some(false)).peekable();
     unhealed.peek().is_some()

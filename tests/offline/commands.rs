@@ -26,6 +26,7 @@ mod released_commands;
 mod released_flags;
 mod released_keys;
 mod released_schedules;
+mod releases;
 mod report;
 mod rerun;
 mod saved_runs;

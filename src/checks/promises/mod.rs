@@ -163,17 +163,6 @@ pub(crate) fn examine(setup: &Setup, script: &Script, history: &History) -> Vec<
     findings
 }
 
-/// Whether a script had a fault, a rebalance, a reconnect or a failed publish, or publishes that
-/// the broker does not confirm.
-pub(crate) fn has_excuses(setup: &Setup, script: &Script, history: &History) -> bool {
-    use excuses::Effect::{ConsumerError, ProducerFatal, SeveralConsumers};
-    let trace = Trace::new(*setup, script, history);
-    let mut effects = [ConsumerError, ProducerFatal, SeveralConsumers].into_iter();
-    effects.any(|effect| trace.excuses.allow(effect, 0, trace.ended))
-        || trace.messages.values().any(|message| !message.is_confirmed())
-        || trace.producer_option("acks") == Some("0")
-}
-
 fn apply_promises(trace: &Trace<'_>) -> (Vec<Finding>, BTreeMap<Symptom, String>) {
     let mut findings = Vec::new();
     let mut all_symptoms = BTreeMap::new();

@@ -144,10 +144,6 @@ impl Batching {
         }
     }
 
-    pub(super) fn depends_on_batches(&self) -> bool {
-        !self.uncounted.is_empty()
-    }
-
     pub(super) fn questions(&self) -> BTreeSet<Question> {
         let columns = self.version_columns.iter().flat_map(|(label, names)| qualify(label, names));
         columns.map(Question::BatchVersion).collect()

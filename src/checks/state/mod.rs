@@ -81,7 +81,6 @@ use self::races::free_run::Testimony;
 use self::races::overlap::Undecided;
 use self::risks::Risk;
 pub(crate) use self::scale::WorkloadSize;
-use self::times::{RunPeriod, TimedValue};
 use self::versions::version_in;
 use super::caveat::Caveat;
 use super::finding::Tally;
@@ -253,13 +252,6 @@ pub(crate) fn recorded_tables(history: &History) -> impl Iterator<Item = &Table>
 
 fn rows(table: &Table) -> &[Row] {
     table.rows.as_deref().unwrap_or_default()
-}
-
-/// Whether any recorded value contains a time.
-pub(crate) fn has_times(history: &History) -> bool {
-    let Some(period) = RunPeriod::of(history) else { return false };
-    let mut values = recorded_tables(history).flat_map(rows).flat_map(|row| row.values.values());
-    values.any(|value| TimedValue::parse(value, period).has_time())
 }
 
 /// Whether an output has two identical messages for each of its events.

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::StateSpec;
-use super::rules::{Case, RuledDifference, Ruling};
-use crate::evidence::History;
+use super::rules::Case;
 use crate::names::setting_names::SettingNames;
 
 /// Each has the name of its table or column, as a setting takes it.
@@ -137,19 +136,6 @@ impl StateSpec {
     pub(super) fn has_answered(&self, question: &Question) -> bool {
         question.ignored_column().is_some_and(|column| self.ignore.contains(column))
             || question.growing_table().is_some_and(|table| self.allow_extra.contains(table))
-    }
-
-    /// Whether any rule for questions applies to a run, which its references follow.
-    pub(crate) fn may_ask(&self, histories: [&History; 3]) -> bool {
-        let is_asked = |ruled: &RuledDifference| matches!(ruled.ruling, Ruling::Asks(_));
-        let asks_about_differences = || {
-            let tables = self.compare_run(histories, true, SettingNames::KEYS).tables;
-            tables.iter().flat_map(|table| &table.differences).any(is_asked)
-        };
-        self.learned.batching.depends_on_batches()
-            || !self.learned.conflicts.is_empty()
-            || !self.doubts(histories).is_empty()
-            || asks_about_differences()
     }
 }
 

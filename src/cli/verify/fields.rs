@@ -25,7 +25,6 @@ pub(super) const REPORT: ProseFields = ProseFields {
 
 pub(super) const CONFORMANCE: ProseFields = ProseFields {
     sentences: &[
-        "run.partial.*",
         "levels.*.failed|skipped|unsupported.*",
         "known.*.of|versions",
         "profile_results.*.partial|unsupported|unsupported_features.*",
@@ -44,11 +43,11 @@ impl ProseFields {
     }
 }
 
-pub(super) fn digits(text: &str) -> String {
+fn digits(text: &str) -> String {
     text.chars().filter(char::is_ascii_digit).collect()
 }
 
-fn edit_strings(value: &mut Value, path: &str, change: fn(&mut String)) {
+pub(super) fn edit_strings(value: &mut Value, path: &str, change: fn(&mut String)) {
     let (step, rest) = path.split_once('.').unwrap_or((path, ""));
     match value {
         Value::String(text) if path.is_empty() => change(text),
@@ -66,7 +65,14 @@ fn edit_strings(value: &mut Value, path: &str, change: fn(&mut String)) {
     }
 }
 
-/// Adds a line for each field in which the documents differ.
+/// A line for each field in which the documents differ.
+pub(super) fn differences(stored: &Value, expected: &Value) -> Vec<String> {
+    let mut differences = Vec::new();
+    compare("", stored, expected, &mut differences);
+    differences
+}
+
+/// Adds a line for each field below `path` in which the documents differ.
 pub(super) fn compare(path: &str, stored: &Value, expected: &Value, differences: &mut Vec<String>) {
     match (stored, expected) {
         (Value::Object(left), Value::Object(right)) => {
@@ -117,14 +123,12 @@ mod tests {
     fn each_difference_names_its_path() {
         let stored = json!({"a": 1, "cells": [{"id": "x", "outcome": "pass"}], "l": [1]});
         let rejudged = json!({"b": 1, "cells": [{"id": "x", "outcome": "fail"}], "l": []});
-        let mut differences = Vec::new();
-        compare("", &stored, &rejudged, &mut differences);
         let expected = [
             "a: the report says 1, the evidence says null",
             "b: the report says null, the evidence says 1",
             "cells[x].outcome: the report says \"pass\", the evidence says \"fail\"",
             "l: the report says [1], the evidence says []",
         ];
-        assert_eq!(differences, expected);
+        assert_eq!(differences(&stored, &rejudged), expected);
     }
 }

@@ -1,23 +1,18 @@
-//! Compares a stored document with the one that its evidence yields now.
-//! Older revisions may differ in wording, and in cells that a corrected rule applies to.
+//! Compares a stored `report.json` with the one that its evidence yields now. That of an older
+//! revision may differ in its wording, and in its results if a rule has changed.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::fields::{self, ProseFields};
-use crate::cli::report::conformance_file;
-use crate::evidence::source::HistorySource;
-use crate::names::{Outcome, serialized_name};
+use super::fields;
 use crate::reports::RunDetails;
-use crate::reports::conformance::Conformance;
-use crate::reports::conformance::file::ConformanceFile;
-use crate::reports::json::Document;
-use crate::saved::parts::SavedRun;
-use crate::saved::{EvidenceError, VerifiedEvidence, combine};
-use crate::verdict::corrections::applicable_rules;
-use crate::verdict::{CellReport, HistoryRef, REVISION, RunReport};
+use crate::reports::json::{Document, document, to_value};
+use crate::saved::combine;
+use crate::saved::digests::{VerdictDigests, report_digest};
+use crate::saved::parts::{SavedRun, is_merged};
+use crate::verdict::{HistoryRef, REVISION};
 
 /// The fields of a cell that verdict rules decide.
 const JUDGED_FIELDS: [&str; 10] = [
@@ -33,75 +28,106 @@ const JUDGED_FIELDS: [&str; 10] = [
     "rate",
 ];
 
-/// The fields that follow the unit which a cell shows. No correction explains any further change.
+/// The fields that follow the unit which a cell shows.
 const UNIT_FIELDS: [&str; 6] =
     ["/histories", "/ages", "/waits", "/broker/attested", "/database/attested", "/client/attested"];
+
+/// The fields of `run` that a merge derives from the verdicts of its parts.
+const EARLY_END_FIELDS: [&str; 2] = ["cancelled", "stopped_after"];
+
+/// The keys that state a result anywhere in the `service` object. The rest of it is explanation.
+const SERVICE_RESULT_KEYS: [&str; 5] = ["cell", "outcome", "symptom", "risk", "is_denied"];
 
 /// A saved run, judged with the current rules.
 pub(crate) struct RejudgedRun {
     pub(crate) run: SavedRun,
     pub(crate) details: RunDetails,
-    /// By cell id, the rules that apply to it and were corrected after the run.
-    corrections: BTreeMap<String, Vec<&'static str>>,
+    is_merged: bool,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Differences {
-    pub(crate) unexplained: Vec<String>,
-    /// Results that a corrected rule may have changed. The stored ones cannot be confirmed.
-    pub(crate) corrected: Vec<String>,
+    /// Differences that no change of a rule can explain.
+    pub(crate) edits: Vec<String>,
+    /// Results of an older revision that the current rules do not reproduce.
+    pub(crate) results: Vec<String>,
+}
+
+impl Differences {
+    /// Adds other differences, with `prefix` before each.
+    pub(super) fn add(&mut self, prefix: &str, other: Self) {
+        self.edits.extend(other.edits.iter().map(|line| format!("{prefix}{line}")));
+        self.results.extend(other.results.iter().map(|line| format!("{prefix}{line}")));
+    }
 }
 
 impl RejudgedRun {
-    pub(crate) fn load(dir: &Path) -> Result<Self, EvidenceError> {
-        let run = SavedRun::load(dir)?;
-        let mut corrections = BTreeMap::new();
-        for part in run.parts.iter().filter(|_| run.revision < REVISION) {
-            let VerifiedEvidence { plan, files, .. } = &part.evidence;
-            for cell in &plan.cells {
-                let rules = applicable_rules(plan, cell, HistorySource::Disk(files), run.revision);
-                if !rules.is_empty() {
-                    corrections.insert(cell.id.clone(), rules);
-                }
-            }
-        }
-        Ok(Self { details: run.details(dir), run, corrections })
+    /// `dir` is the directory from which the run was loaded.
+    pub(crate) fn new(run: SavedRun, dir: &Path) -> Self {
+        Self { details: run.details(dir), run, is_merged: is_merged(dir) }
     }
 
     pub(crate) fn is_older_revision(&self) -> bool {
         self.run.revision < REVISION
     }
 
-    /// Blanks the generated text of an older revision, whose wording may differ.
-    fn comparable(&self, document: Value, prose: &ProseFields) -> Value {
-        if self.is_older_revision() { prose.strip(document) } else { document }
+    /// Describes the damage to the evidence, which counts even if a report agrees with it.
+    pub(super) fn check_evidence(&self) -> Vec<String> {
+        let mut problems = self.run.changed_histories();
+        problems.extend(self.run.damaged_cells());
+        if let Some(recorded) = &self.run.digests
+            && !self.is_older_revision()
+            && *recorded != VerdictDigests::of(&self.run.report, &self.details)
+        {
+            problems.push("the evidence does not give the verdicts that the run recorded".into());
+        }
+        problems
     }
 
-    /// Takes the stored results of corrected cells as given, and compares everything else,
-    /// including the totals that follow from them.
-    pub(super) fn check_report(&self, stored: &Document) -> Differences {
-        let mut differences = Differences::default();
-        let stored_json = self.comparable(json!(stored), &fields::REPORT);
-        let current = crate::reports::json::document(&self.run.report);
-        let mut expected = self.comparable(json!(current), &fields::REPORT);
+    pub(super) fn check_report(&self, stored: &Document, service: Option<&Value>) -> Differences {
+        let stored_json = to_value(stored, service);
+        let current = document(&self.run.report);
+        let current_service = self.details.service.as_ref().map(|result| json!(result));
+        let current_json = to_value(&current, current_service.as_ref());
+        let edits = fields::differences(&stored_json, &current_json);
+        if edits.is_empty() || !self.is_older_revision() {
+            return Differences { edits, results: Vec::new() };
+        }
+        let mut differences = self.compare_older_report(stored, &current);
+        // A run from before the facts of a service were saved may have no `service`.
+        if service.is_some() || self.run.parts.iter().any(|part| part.facts.is_some()) {
+            differences.results.extend(compare_service(&stored_json, &current_json));
+        }
+        let Some(recorded) = &self.run.digests else { return differences };
+        if recorded.report_sha256 != report_digest(stored_json) {
+            let edit = "the report is neither the one that the run wrote, nor this version's";
+            differences.edits.push(edit.to_owned());
+        } else if stored.run.root_hash == current.run.root_hash {
+            // The report and the evidence are the original ones, so only the rules can differ.
+            differences.results.append(&mut differences.edits);
+        }
+        differences
+    }
+
+    /// Lists the results that differ. It then takes the stored ones as given, and compares
+    /// everything else, including the totals that follow from them.
+    fn compare_older_report(&self, stored: &Document, current: &Document) -> Differences {
+        let mut results = Vec::new();
+        let stored_json = fields::REPORT.strip(json!(stored));
+        let mut expected = fields::REPORT.strip(json!(current));
         let mut assumed = self.run.report.clone();
         for (index, (cell, old)) in assumed.cells.iter_mut().zip(&stored.cells).enumerate() {
-            let Some(rules) = self.corrections.get(&cell.id) else { continue };
             let old_json = &stored_json["cells"][index];
             let new_json = &mut expected["cells"][index];
-            let mut changed = JUDGED_FIELDS.to_vec();
-            changed.retain(|field| old_json[*field] != new_json[*field]);
+            let changed = adopt_fields(&JUDGED_FIELDS, old_json, new_json);
             if changed.is_empty() {
                 continue;
-            }
-            for field in &changed {
-                new_json[*field] = old_json[*field].clone();
             }
             if shows_other_unit(&old.histories, &cell.histories) {
                 copy_unit_fields(old_json, new_json);
             }
-            let line = describe_correction(cell, rules, &serialized_name(&old.outcome));
-            differences.corrected.push(format!("{line} (changed: {})", changed.join(", ")));
+            let change = format!("was {}, is now {}", old.outcome, cell.outcome);
+            results.push(format!("cells[{}]: {change} (changed: {})", cell.id, changed.join(", ")));
             cell.outcome = old.outcome;
             for (control, old_control) in cell.controls.iter_mut().zip(&old.controls) {
                 control.caught = old_control.caught;
@@ -115,86 +141,25 @@ impl RejudgedRun {
                 map.windows.clone_from(&old_map.windows);
             }
         }
+        if self.is_merged {
+            let changed =
+                adopt_fields(&EARLY_END_FIELDS, &stored_json["run"], &mut expected["run"]);
+            results.extend(changed.iter().map(|field| format!("run.{field} has changed")));
+        }
         expected["summary"] = json!(combine::summary(&self.run.parts, &assumed.cells));
         expected["crash_map"] = json!(assumed.crash_map);
-        fields::compare("", &stored_json, &expected, &mut differences.unexplained);
-        differences
+        Differences { edits: fields::differences(&stored_json, &expected), results }
     }
+}
 
-    /// Compares the `service` object of a report. That of an older revision counts as explanatory
-    /// text, and a run from before the facts of a service were saved may have none.
-    pub(super) fn check_service(&self, stored: Option<&Value>) -> Vec<String> {
-        let has_facts = self.run.parts.iter().any(|part| part.facts.is_some());
-        let mut differences = Vec::new();
-        if !self.is_older_revision() && (has_facts || stored.is_some()) {
-            let expected = json!(self.details.service);
-            fields::compare("service", stored.unwrap_or(&Value::Null), &expected, &mut differences);
-        }
-        differences
+/// Gives these fields their stored values, and returns the names of those that this changes.
+fn adopt_fields(names: &[&'static str], stored: &Value, current: &mut Value) -> Vec<&'static str> {
+    let mut changed = names.to_vec();
+    changed.retain(|name| stored[*name] != current[*name]);
+    for name in &changed {
+        current[*name] = stored[*name].clone();
     }
-
-    /// Like [`Self::check_report`], for a conformance document.
-    pub(super) fn check_conformance(&self, stored: &ConformanceFile) -> Differences {
-        let mut differences = Differences::default();
-        let mut report = self.run.report.clone();
-        if self.is_older_revision() {
-            differences.corrected = self.assume_results(&mut report, &stored.results);
-        }
-        let implementation = &stored.results.implementation;
-        let mut expected = conformance_file(&self.run, &report, implementation.clone());
-        // Revision 2 added the coverage section.
-        if self.run.revision == 1 && stored.coverage.is_none() {
-            let hash = self.run.plan_sha256();
-            let mut results =
-                Conformance::without_coverage(&report, &hash, 1, implementation.clone());
-            // Revision 1 did not quote the command.
-            results.run.reproduce = report.run.command.join(" ");
-            for ((level, old), new) in results.levels.iter().zip(expected.results.levels.values()) {
-                let old = serialized_name(&old.result);
-                let new = serialized_name(&new.result);
-                if old != new {
-                    differences.corrected.push(format!(
-                        "levels.{level}: corrected rule (a level needs every official scenario): \
-                         was {old}, is now {new}"
-                    ));
-                }
-            }
-            expected.results = results;
-            expected.coverage = None;
-        }
-        let stored_json = self.comparable(stored.to_json(), &fields::CONFORMANCE);
-        let expected_json = self.comparable(expected.to_json(), &fields::CONFORMANCE);
-        fields::compare("", &stored_json, &expected_json, &mut differences.unexplained);
-        differences
-    }
-
-    /// Gives corrected cells their stored results, and describes each cell that this changes.
-    fn assume_results(&self, report: &mut RunReport, stored: &Conformance) -> Vec<String> {
-        let mut corrected = Vec::new();
-        // The document has one list of known deviations, in the order of the cells.
-        let mut known = stored.known.iter();
-        for cell in &mut report.cells {
-            let statuses: Vec<_> =
-                known.by_ref().take(cell.known.len()).map(|issue| issue.status).collect();
-            let Some(rules) = self.corrections.get(&cell.id) else { continue };
-            let Some((outcome, label)) = stored_outcome(stored, cell) else { continue };
-            let current = cell.clone();
-            cell.outcome = outcome;
-            cell.rate = stored.rates.get(&cell.id).cloned();
-            let hazard = stored.hazards.get(&cell.id).cloned();
-            let count = |text: &Option<String>| text.as_deref().map(fields::digits);
-            if count(&hazard) != count(&cell.hazard_shown) {
-                cell.hazard_shown = hazard;
-            }
-            for (issue, status) in cell.known.iter_mut().zip(statuses) {
-                issue.status = status;
-            }
-            if *cell != current {
-                corrected.push(describe_correction(&current, rules, label));
-            }
-        }
-        corrected
-    }
+    changed
 }
 
 /// A fault-free run that fails a cell takes the place of its subject, and its history comes first.
@@ -211,90 +176,139 @@ fn copy_unit_fields(stored_cell: &Value, cell: &mut Value) {
     }
 }
 
-fn stored_outcome(stored: &Conformance, cell: &CellReport) -> Option<(Outcome, &'static str)> {
-    let level = stored.levels.get(&cell.level)?;
-    if level.passed.contains(&cell.id) {
-        return Some((Outcome::Pass, "pass"));
-    }
-    if level.failed.contains_key(&cell.id) {
-        return Some((Outcome::Fail, "fail"));
-    }
-    // The document does not tell these two outcomes apart.
-    let skipped = if cell.outcome == Outcome::Known { cell.outcome } else { Outcome::Inconclusive };
-    level.skipped.contains_key(&cell.id).then_some((skipped, "skipped"))
+/// Describes each result that is in the `service` object of only one of the reports.
+fn compare_service(stored_report: &Value, current_report: &Value) -> Vec<String> {
+    let [stored, current] = [stored_report, current_report].map(|report| {
+        let mut results = BTreeSet::new();
+        let sections = report["service"].as_object().into_iter().flatten();
+        // A ruling names its cell, but only explains that cell's result.
+        for (name, section) in sections.filter(|(name, _)| name.as_str() != "rulings") {
+            collect_results(&format!("service.{name}"), section, &mut results);
+        }
+        results
+    });
+    let removed = stored.difference(&current).map(|result| format!("{result}: only in the report"));
+    let added = current.difference(&stored).map(|result| format!("{result}: not in the report"));
+    removed.chain(added).collect()
 }
 
-fn describe_correction(cell: &CellReport, rules: &[&str], old: &str) -> String {
-    let rules = rules.join("; ");
-    let new = serialized_name(&cell.outcome);
-    format!("cells[{}]: corrected rule ({rules}): was {old}, is now {new}", cell.id)
+/// Adds a line for each object that states a result. The line has only the name of its section,
+/// because the choice of a finding's example is no result.
+fn collect_results(section: &str, value: &Value, results: &mut BTreeSet<String>) {
+    match value {
+        Value::Array(items) => {
+            items.iter().for_each(|item| collect_results(section, item, results));
+        }
+        Value::Object(object) => {
+            let keys = SERVICE_RESULT_KEYS.into_iter();
+            let stated = keys.filter_map(|key| Some(format!("{key} {}", object.get(key)?)));
+            let stated = Vec::from_iter(stated);
+            if !stated.is_empty() {
+                results.insert(format!("{section} ({})", stated.join(", ")));
+            }
+            object.values().for_each(|field| collect_results(section, field, results));
+        }
+        _ => {}
+    }
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+    use crate::names::Outcome;
 
-    /// A saved run whose first cell a corrected rule made inconclusive, and one of its files.
-    fn corrected_run(run: &str, file: &str) -> (RejudgedRun, String) {
+    /// A run of the first release with the digests of its verdicts, and one of its files.
+    pub(in crate::cli::verify) fn sealed_run(run: &str, file: &str) -> (RejudgedRun, String) {
         let runs = tempfile::tempdir().unwrap();
         let mut tar = std::process::Command::new("tar");
         tar.args(["-xzf", "fixtures/testdata/saved-runs/4119861.tar.gz", "-C"]).arg(runs.path());
         assert!(tar.status().unwrap().success());
         let dir = runs.path().join(run);
-        let mut rejudged = RejudgedRun::load(&dir).unwrap();
+        let read = |name: &str| std::fs::read_to_string(dir.join(name)).unwrap();
+        let mut rejudged = RejudgedRun::new(SavedRun::load(&dir).unwrap(), &dir);
+        let stored: Document = serde_json::from_str(&read("report.json")).unwrap();
+        rejudged.run.digests = Some(VerdictDigests {
+            report_sha256: report_digest(to_value(&stored, None)),
+            ..VerdictDigests::of(&rejudged.run.report, &rejudged.details)
+        });
+        (rejudged, read(file))
+    }
+
+    /// Acts as a changed rule that makes the first cell inconclusive.
+    pub(in crate::cli::verify) fn change_rule(rejudged: &mut RejudgedRun) {
         rejudged.run.report.cells[0].outcome = Outcome::Inconclusive;
         if let Some(map) = &mut rejudged.run.report.crash_map {
             map.rows[0].outcome = Outcome::Inconclusive;
         }
-        rejudged.corrections =
-            BTreeMap::from([(rejudged.run.report.cells[0].id.clone(), vec!["example"])]);
-        (rejudged, std::fs::read_to_string(dir.join(file)).unwrap())
     }
 
-    fn assert_explained(differences: &Differences) {
-        let Differences { unexplained, corrected } = differences;
-        assert_eq!((unexplained.len(), corrected.len()), (0, 1), "{differences:?}");
-        let expected = "corrected rule (example): was pass, is now inconclusive";
-        assert!(corrected[0].contains(expected), "{differences:?}");
+    /// The numbers of edits and of changed results.
+    fn count(rejudged: &RejudgedRun, stored: &Document) -> (usize, usize) {
+        let Differences { edits, results } = rejudged.check_report(stored, None);
+        (edits.len(), results.len())
     }
 
     #[test]
-    fn a_correction_explains_only_its_own_cell_in_a_report() {
+    fn without_digests_only_identities_and_totals_show_an_edit() {
         for run in ["pass", "sweep"] {
-            let (rejudged, text) = corrected_run(run, "report.json");
+            let (mut rejudged, text) = sealed_run(run, "report.json");
+            rejudged.run.digests = None;
             let stored: Document = serde_json::from_str(&text).unwrap();
-            assert_explained(&rejudged.check_report(&stored));
-            let edits: [fn(&mut Document); 3] = [
+            assert_eq!(count(&rejudged, &stored), (0, 0));
+            change_rule(&mut rejudged);
+            let Differences { edits, results } = rejudged.check_report(&stored, None);
+            assert_eq!((edits.len(), results.len()), (0, 1), "{edits:?}");
+            assert!(results[0].contains("was pass, is now inconclusive"), "{results:?}");
+            let changes: [fn(&mut Document); 3] = [
                 |report| report.summary.pass += 1,
                 |report| report.cells[0].client.pin.push('1'),
-                |report| report.cells[1].outcome = Outcome::Fail,
+                |report| report.cells[0].outcome = Outcome::Fail,
             ];
-            for edit in edits {
+            for change in changes {
                 let mut edited = stored.clone();
-                edit(&mut edited);
-                assert_eq!(rejudged.check_report(&edited).unexplained.len(), 1);
+                change(&mut edited);
+                assert!(!rejudged.check_report(&edited, None).edits.is_empty());
             }
         }
     }
 
     #[test]
-    fn a_corrected_cell_can_show_a_fault_free_run_instead_of_its_subject() {
-        let (mut rejudged, text) = corrected_run("pass", "report.json");
-        let mut stored: Document = serde_json::from_str(&text).unwrap();
+    fn the_digest_tells_an_edit_from_a_changed_rule() {
+        let (mut rejudged, text) = sealed_run("pass", "report.json");
+        let stored: Document = serde_json::from_str(&text).unwrap();
+        assert_eq!(count(&rejudged, &stored), (0, 0));
+        let mut reworded = stored.clone();
+        reworded.cells[0].reason.push('!');
+        assert_eq!(count(&rejudged, &reworded), (1, 0));
+        let mut forged = stored.clone();
+        forged.cells[0].outcome = Outcome::Fail;
+        forged.summary.pass -= 1;
+        forged.summary.fail += 1;
+        assert_eq!(count(&rejudged, &forged), (1, 1));
+
+        change_rule(&mut rejudged);
+        assert_eq!(count(&rejudged, &stored), (0, 1));
+        // No field of the original report counts as edited, whatever the rule has changed.
         rejudged.run.report.cells[0].client_attested = None;
-        assert_eq!(rejudged.check_report(&stored).unexplained.len(), 1);
-        rejudged.run.report.cells[0].histories.rotate_right(1);
-        assert_explained(&rejudged.check_report(&stored));
-        stored.cells[0].histories[1].unit.push('1');
-        assert!(!rejudged.check_report(&stored).unexplained.is_empty());
+        assert_eq!(count(&rejudged, &stored), (0, 2));
+        // `judge` has replaced the report.
+        assert_eq!(count(&rejudged, &document(&rejudged.run.report)), (0, 0));
+        rejudged.run.report.run.root_hash.clear();
+        assert!(!rejudged.check_report(&stored, None).edits.is_empty());
     }
 
     #[test]
-    fn a_correction_explains_only_its_own_cell_in_a_conformance_document() {
-        let (rejudged, text) = corrected_run("pass", "conformance.yaml");
-        assert_explained(&rejudged.check_conformance(&ConformanceFile::parse(&text).unwrap()));
-        let edited = ConformanceFile::parse(&text.replace("passed: 11", "passed: 12")).unwrap();
-        assert_eq!(rejudged.check_conformance(&edited).unexplained.len(), 1);
+    fn a_changed_cell_can_show_a_fault_free_run_instead_of_its_subject() {
+        let (mut rejudged, text) = sealed_run("pass", "report.json");
+        rejudged.run.digests = None;
+        change_rule(&mut rejudged);
+        let mut stored: Document = serde_json::from_str(&text).unwrap();
+        rejudged.run.report.cells[0].client_attested = None;
+        assert_eq!(count(&rejudged, &stored), (1, 1));
+        rejudged.run.report.cells[0].histories.rotate_right(1);
+        assert_eq!(count(&rejudged, &stored), (0, 1));
+        stored.cells[0].histories[1].unit.push('1');
+        assert!(!rejudged.check_report(&stored, None).edits.is_empty());
     }
 }

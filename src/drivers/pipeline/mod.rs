@@ -376,8 +376,7 @@ fn describe_user_data(plan: &Plan) {
 
 /// Judges only the evidence on disk, so that `ackproof judge` later gives the same verdicts.
 fn judge_and_report(out: &Path) -> Result<FinishedRun, RunError> {
-    let run = SavedRun::load(out).map_err(RunError::Judge)?;
-    let details = run.details(out);
+    let (run, details) = SavedRun::seal(out).map_err(RunError::Judge)?;
     output_dir::write_reports(out, &run.report, &details).map_err(RunError::WriteReports)?;
     Ok(FinishedRun { report: run.report, details, dir: out.to_owned() })
 }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::coverage::Coverage;
 use super::profile_result::{self, ProfileResults};
 use super::standings::{Assessment, Standing, Standings};
-use super::{Conformance, Implementation, STANDINGS_REVISION, table_with_rows};
+use super::{Conformance, Implementation, table_with_rows};
 use crate::names::serialized_name;
 use crate::plan::fingerprint::Fingerprints;
 use crate::reports::markdown;
@@ -22,6 +22,7 @@ pub(crate) struct ConformanceFile {
     pub(crate) coverage: Option<Coverage>,
     /// Empty, and absent in the file, unless the run used a conformance profile.
     pub(crate) profile_results: ProfileResults,
+    /// Absent in documents before revision 7.
     pub(crate) standings: Option<Standings>,
 }
 
@@ -42,6 +43,7 @@ struct ProfileSection {
 }
 
 impl ConformanceFile {
+    /// `revision` selects the official scenario set of a run that used other suites.
     pub(crate) fn from_report(
         report: &RunReport,
         tested: &Fingerprints,
@@ -50,13 +52,10 @@ impl ConformanceFile {
         implementation: Implementation,
     ) -> Self {
         let coverage = Coverage::measure(report, Some(tested), revision);
-        let results = coverage.apply(
-            report,
-            Conformance::without_coverage(report, plan_sha256, revision, implementation),
-        );
+        let results = coverage
+            .apply(report, Conformance::without_coverage(report, plan_sha256, implementation));
         let profile_results = profile_result::judge(report, &coverage.unofficial, revision);
-        let standings = (revision >= STANDINGS_REVISION)
-            .then(|| Assessment::of(report, &coverage.unofficial, revision).standings());
+        let standings = Some(Assessment::of(report, &coverage.unofficial, revision).standings());
         Self { results, coverage: Some(coverage), profile_results, standings }
     }
 

@@ -16,9 +16,6 @@ use crate::plan::official::{OfficialSet, ProfileScenarios};
 use crate::reports::{markdown, text, wording};
 use crate::verdict::{CellReport, RunReport};
 
-/// Older reports omit the features that an existing cluster left untested, and must still verify.
-const UNTESTED_FEATURES_REVISION: u32 = 6;
-
 /// By the name and version of the client library or broker, such as `kafka-clients 4.3.1`.
 pub(crate) type ProfileResults = BTreeMap<String, ProfileResult>;
 
@@ -68,7 +65,6 @@ pub(super) struct ProfileRun<'a> {
     profile: ConformanceProfile,
     scenarios: ProfileScenarios,
     unofficial: &'a BTreeSet<String>,
-    revision: u32,
 }
 
 impl<'a> ProfileRun<'a> {
@@ -81,7 +77,7 @@ impl<'a> ProfileRun<'a> {
         let profile = ConformanceProfile::named(&report.run.profile)?;
         let official = OfficialSet::for_run(&report.run.suite_hash, revision);
         let scenarios = official.profile_scenarios(profile)?.clone();
-        Some(Self { report, profile, scenarios, unofficial, revision })
+        Some(Self { report, profile, scenarios, unofficial })
     }
 
     /// The official scenarios that none of these cells ran unchanged.
@@ -128,7 +124,7 @@ impl<'a> ProfileRun<'a> {
         for cell in cells {
             let Some(lack) = &cell.unsupported else { continue };
             let mut names = vec![lack.capability.clone()];
-            if lack.capability == BROKER_CONTROL && self.revision >= UNTESTED_FEATURES_REVISION {
+            if lack.capability == BROKER_CONTROL {
                 let features = self.official_features(cell).into_iter().flatten().copied();
                 names.extend(features.filter(|name| !tested.contains(*name)).map(String::from));
             }

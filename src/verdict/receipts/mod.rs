@@ -39,7 +39,6 @@ use crate::checks::fault_windows::stages_of;
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
 use crate::names::serialized_name;
-use crate::spec::frame::FrameSpec;
 use crate::spec::{FaultSpec, skew};
 
 /// Why a fault is not confirmed.
@@ -187,10 +186,4 @@ fn healed(fault: &FaultSpec, stages: &Stages<'_>, history: &History) -> Option<b
         | FaultSpec::Chaos(_)
         | FaultSpec::Skew(_) => None,
     }
-}
-
-/// Whether the fault killed a service, and the database or the broker does not confirm where.
-pub(super) fn is_unconfirmed_service_kill(spec: &FrameSpec, history: &History) -> bool {
-    let stages = stages_of(history, &spec.id);
-    matches!(service_kill::confirm(spec, &stages, history), Some(Err(_)))
 }

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::output_dirs::{
-    edit_json, edit_plan, judged_run, planned_unit_mut, read_json, without_engine,
+    REVISION, edit_json, edit_plan, judged_run, planned_unit_mut, read_json, without_engine,
 };
 use super::report::{IMPLEMENTATION, core_fixture, report_conformance};
 use crate::binary::run;
@@ -35,10 +35,14 @@ fn best_result(dir: &TempDir) -> LevelResult {
     document.levels[&Level::Core].result
 }
 
-/// Converts a fixture's conformance document to the form that the first release wrote.
-fn to_revision_1(text: &str) -> String {
-    let (without_coverage, _) = text.split_once("coverage:").unwrap();
-    without_coverage.replace("clauses: []", "clauses:\n- ACK-3")
+/// A conformance document with only the sections that the first release wrote.
+fn without_coverage(text: &str) -> String {
+    text.split_once("coverage:").unwrap().0.to_owned()
+}
+
+fn set_revision(dir: &TempDir, revision: u32) {
+    edit_json(&dir.path().join("run.json"), |record| record["revision"] = json!(revision));
+    fs::remove_file(dir.path().join("report.json")).unwrap();
 }
 
 #[test]
@@ -92,18 +96,18 @@ fn controls_that_only_change_an_expectation_are_listed_separately() {
 
 /// Revision 1 could report a success without comparing the run with the official scenarios.
 #[test]
-fn success_without_coverage_is_inconclusive_in_revision_1_and_fails_in_revision_2() {
-    for (revision, code, message) in [(1, 3, "was success, is now partial"), (2, 1, "core.result")]
-    {
+fn success_without_coverage_does_not_verify() {
+    for (revision, code) in [(1, 3), (2, 3), (REVISION, 1)] {
         let dir = judged_run(core_fixture(|_| {}), 0);
-        edit_json(&dir.path().join("run.json"), |record| record["revision"] = json!(revision));
+        set_revision(&dir, revision);
         report_conformance(&dir, IMPLEMENTATION).expect_exit_code(0);
         let path = dir.path().join("conformance.yaml");
-        let old_document = to_revision_1(&fs::read_to_string(&path).unwrap());
+        let old_document = without_coverage(&fs::read_to_string(&path).unwrap());
         fs::write(&path, old_document.replace("result: partial", "result: success")).unwrap();
         let output = run(&["verify", path.to_str().unwrap()]);
         output.expect_exit_code(code);
-        assert!(output.stdout.contains(message), "{}", output.stdout);
+        assert!(output.stdout.contains("levels.core.result"), "{}", output.stdout);
+        assert_eq!(output.stdout.contains("coverage"), revision > 1, "{}", output.stdout);
     }
 }
 
@@ -112,7 +116,7 @@ fn the_command_is_shell_quoted_except_in_documents_of_revision_1() {
     let mut fixture = RunFixture::new();
     fixture.run.command = ["ackproof", "run", "my suites"].map(String::from).into();
     let dir = judged_run(fixture, 0);
-    edit_json(&dir.path().join("run.json"), |record| record["revision"] = json!(1));
+    set_revision(&dir, 1);
     report_conformance(&dir, IMPLEMENTATION).expect_exit_code(0);
     let read = |name: &str| fs::read_to_string(dir.path().join(name)).unwrap();
     assert!(read("summary.md").contains("ackproof run 'my suites'"));
@@ -121,7 +125,8 @@ fn the_command_is_shell_quoted_except_in_documents_of_revision_1() {
     assert_eq!(document["run"]["reproduce"], "ackproof run 'my suites'");
 
     let quoted = text.lines().find(|line| line.starts_with("  reproduce:")).unwrap();
-    let old_document = to_revision_1(&text).replace(quoted, "  reproduce: ackproof run my suites");
+    let old_document =
+        without_coverage(&text).replace(quoted, "  reproduce: ackproof run my suites");
     let path = dir.path().join("conformance.yaml");
     fs::write(&path, old_document).unwrap();
     run(&["verify", path.to_str().unwrap()]).expect_exit_code(0);

@@ -75,6 +75,8 @@ fn a_small_history_with_a_line_of_5_gib_is_refused_by_every_command() {
     let dir = run_with_history(COMPRESSED, &frame(&"x".repeat(8 * MIB)).repeat(640));
     let message = "a line exceeds the limit of 64 MiB";
     assert_refused(&dir, "verify DIR", 1, message);
+    // It has the root hash of the replaced history.
+    fs::remove_file(dir.path().join("report.json")).unwrap();
     assert_refused(&dir, "compare DIR", 3, message);
     assert_refused(&dir, "report merge DIR --out OUT", 3, message);
     assert_refused(&dir, "rerun DIR --out OUT", 3, "rerunning 1 of");
@@ -117,7 +119,7 @@ fn a_history_with_too_many_records_is_refused() {
 fn a_huge_file_is_refused_before_it_is_read() {
     for (name, line, code, message) in [
         (PLAIN, "verify DIR", 1, "limit of 2048 MiB"),
-        (PLAIN, "report merge DIR --out OUT", 3, "limit of 2048 MiB"),
+        (PLAIN, "report merge DIR --out OUT", 2, "limit of 2048 MiB"),
         ("plan.json", "judge DIR", 2, "limit of 1024 MiB"),
         ("plan.json", "run suites --baseline DIR --out OUT", 2, "limit of 1024 MiB"),
         ("run.json", "rerun DIR --out OUT", 2, "limit of 1024 MiB"),
@@ -155,7 +157,7 @@ fn a_pipe_or_a_link_to_a_device_is_not_opened() {
         [|path| mkfifo(path, Mode::S_IRWXU).unwrap(), |path| symlink("/dev/zero", path).unwrap()];
     for replace in replacements {
         for (name, line, code) in [
-            (PLAIN, "compare DIR", 3),
+            (PLAIN, "compare DIR", 2),
             ("plan.json", "verify DIR", 1),
             ("run.json", "judge DIR", 2),
             ("report.json", "verify DIR", 2),

@@ -80,7 +80,7 @@ pub fn edit_json(path: &Path, edit: impl FnOnce(&mut Value)) {
     fs::write(path, value.to_string()).unwrap();
 }
 
-/// Makes a saved run look like a run of edited suites.
+/// Makes a saved run look like a run of edited suites that has no `report.json` yet.
 pub fn edit_plan(dir: &Path, edit: impl FnOnce(&mut Value)) {
     let path = dir.join("plan.json");
     edit_json(&path, |plan| {
@@ -89,6 +89,10 @@ pub fn edit_plan(dir: &Path, edit: impl FnOnce(&mut Value)) {
     });
     let hash = sha256_of(&fs::read(path).unwrap());
     edit_json(&dir.join("run.json"), |record| record["plan_sha256"] = hash.into());
+    let report = dir.join("report.json");
+    if report.exists() {
+        fs::remove_file(report).unwrap();
+    }
 }
 
 pub fn planned_unit_mut<'a>(plan: &'a mut Value, id: &Value) -> &'a mut Value {

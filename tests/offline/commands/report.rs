@@ -260,17 +260,22 @@ fn merged_run_is_self_contained_and_independent_of_the_merge_order() {
 }
 
 #[test]
-fn damage_to_one_shard_affects_only_its_cells() {
+fn damage_to_one_shard_is_located_and_gives_no_result() {
     let merged = merge(&three_shards().each_ref(), 0);
     let report = ackproof::judge(merged.path()).unwrap();
     let history_path = &report.cells[0].histories[0].path;
     let shard_dir = merged.path().join(history_path.split("histories").next().unwrap());
     fs::write(shard_dir.join("histories/baseline.ndjson"), "").unwrap();
-    run(&["verify", arg(merged.path())]).expect_exit_code(1);
-    let summary = ackproof::judge(merged.path()).unwrap().summary;
-    assert_eq!((summary.pass, summary.inconclusive), (2, 1));
+    let verified = run(&["verify", arg(merged.path())]);
+    let listed = &verified.expect_exit_code(1).stdout;
+    let is_listed = |id: &str| listed.contains(&format!("cells[{id}]: "));
+    assert_eq!(report.cells.iter().filter(|cell| is_listed(&cell.id)).count(), 1, "{listed}");
+    let error = ackproof::judge(merged.path()).unwrap_err().to_string();
+    let part = shard_dir.file_name().unwrap().to_str().unwrap();
+    assert!(error.contains(&format!("{part}: histories/baseline.ndjson was changed")), "{error}");
     edit_json(&shard_dir.join("run.json"), |record| record["duration_ms"] = 1.into());
-    run(&["judge", arg(merged.path())]).expect_exit_code(2);
+    let judged = run(&["judge", arg(merged.path())]);
+    assert!(judged.expect_exit_code(2).stderr.contains("the part was changed after the merge"));
 }
 
 #[test]

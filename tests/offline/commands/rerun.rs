@@ -60,6 +60,7 @@ fn unsupported_cell_is_not_rerun() {
     edit_json(&earlier.path("run.json"), |record| {
         record["plan_sha256"] = sha256_of(plan_text.as_bytes()).into();
     });
+    fs::remove_file(earlier.path("report.json")).unwrap();
 
     let (output, out) = rerun(&earlier.out_dir);
     output.expect_exit_code(3);

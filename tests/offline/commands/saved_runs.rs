@@ -1,4 +1,5 @@
-//! Tests that the runs saved by earlier releases still work with every command that reads a run.
+//! Tests that particular saved runs keep their results and work with every command that reads a
+//! run. `releases` has the tests that apply to all of them.
 
 use std::fs;
 use std::path::Path;
@@ -14,14 +15,14 @@ use crate::binary::{CliOutput, run};
 
 /// The unpacked runs `pass`, `fail` and `sweep` of revision 1, and `programs`, `chaos`, `merged`,
 /// `try-pass/out` and `try-fail/out` of revision 2, and `scripts` of revision 3.
-struct SavedRuns(TempDir);
+pub(super) struct SavedRuns(TempDir);
 
 impl SavedRuns {
     fn unpack() -> Self {
         Self::from_archives(&["4119861", "revision-2", "chaos", "a1d0913", "revision-3"])
     }
 
-    fn from_archives(names: &[&str]) -> Self {
+    pub(super) fn from_archives(names: &[&str]) -> Self {
         let dir = tempfile::tempdir().unwrap();
         for name in names {
             let mut tar = Command::new("tar");
@@ -32,7 +33,7 @@ impl SavedRuns {
         Self(dir)
     }
 
-    fn path(&self, name: &str) -> String {
+    pub(super) fn path(&self, name: &str) -> String {
         self.0.path().join(name).display().to_string()
     }
 
@@ -61,45 +62,36 @@ fn saved_runs_verify() {
     assert_stdout(&run(&["verify", &saved.path("programs")]), 0, "4 verdicts");
 }
 
+/// This needs every official hash of their releases.
 #[test]
-fn the_runs_of_the_second_release_verify_and_keep_their_exit_codes() {
-    let saved = SavedRuns::unpack();
-    run(&["verify", &saved.path("merged/conformance.yaml")]).expect_exit_code(0);
-    for (name, code) in [("merged", 0), ("try-pass/out", 0), ("try-fail/out", 1)] {
-        let dir = saved.path(name);
-        assert_stdout(&run(&["verify", &dir]), 0, "text was not compared");
-        run(&["judge", &dir]).expect_exit_code(code);
-        run(&["verify", &dir]).expect_exit_code(0);
+fn released_conformance_reports_verify() {
+    for release in ["a1d0913", "513970e8", "e5de4c6c", "5b2617ca", "d66d24c2", "7af67545"] {
+        let saved = SavedRuns::from_archives(&[release]);
+        for name in ["merged", "merged/conformance.yaml"] {
+            assert_stdout(&run(&["verify", &saved.path(name)]), 0, "text was not compared");
+        }
+        run(&["judge", &saved.path("merged")]).expect_exit_code(0);
     }
 }
 
+/// A stricter rule may fail a service that passed, but no rule may lose one of these bugs.
 #[test]
-fn verifying_a_directory_says_that_its_conformance_report_is_not_checked() {
-    let saved = SavedRuns::unpack();
-    for (path, warns) in
-        [("merged", true), ("merged/conformance.yaml", false), ("try-pass/out", false)]
-    {
-        let output = run(&["verify", &saved.path(path)]);
-        output.expect_exit_code(0);
-        assert_eq!(output.stderr.contains("conformance.yaml is not checked"), warns, "{path}");
-    }
-}
-
-#[test]
-fn the_runs_of_the_third_release_verify_and_keep_their_verdicts() {
-    let saved = SavedRuns::from_archives(&["513970e8"]);
-    run(&["verify", &saved.path("merged/conformance.yaml")]).expect_exit_code(0);
-    for (name, code, text) in [
-        ("merged", 0, "11 pass"),
-        ("try-pass/out", 0, "2 pass"),
-        ("compose-pass/out", 0, "1 pass"),
-        ("try-fail/out", 1, "+ accounts[k-2]: balance=130"),
-        ("http-fail/out", 1, "method=POST, path=/ (2 rows, expected 1)"),
+fn the_failures_of_released_runs_remain() {
+    for (release, name, text) in [
+        ("a1d0913", "try-fail", "Verdict: FAIL"),
+        ("513970e8", "try-fail", "+ accounts[k-2]: balance=130"),
+        ("513970e8", "http-fail", "method=POST, path=/ (2 rows, expected 1)"),
+        ("e5de4c6c", "try-fail", "+ accounts[k-2]: balance=130"),
+        ("e5de4c6c", "http-fail", "method=POST, path=/charges (2 rows, expected 1)"),
+        ("5b2617ca", "try-fail", "e-0007 processed twice"),
+        ("5b2617ca", "against", "REGRESSION against old"),
+        ("d66d24c2", "try-fail", "e-0007 processed twice"),
+        ("d66d24c2", "race", "e-0004 and e-0005 overlapped"),
+        ("7af67545", "try-fail", "e-0007 processed twice"),
+        ("7af67545", "race", " overlapped"),
     ] {
-        let dir = saved.path(name);
-        run(&["verify", &dir]).expect_exit_code(0);
-        assert_stdout(&run(&["judge", &dir]), code, text);
-        run(&["verify", &dir]).expect_exit_code(0);
+        let saved = SavedRuns::from_archives(&[release]);
+        assert_stdout(&run(&["judge", &saved.path(&format!("{name}/out"))]), 1, text);
     }
 }
 
@@ -116,30 +108,7 @@ fn the_suites_that_the_third_release_generated_can_be_planned() {
     }
 }
 
-#[test]
-fn the_runs_of_the_fourth_release_verify_and_keep_their_verdicts() {
-    let saved = SavedRuns::from_archives(&["e5de4c6c"]);
-    run(&["verify", &saved.path("merged/conformance.yaml")]).expect_exit_code(0);
-    for (name, code, text) in [
-        ("merged", 0, "11 pass"),
-        ("try-pass/out", 0, "2 pass"),
-        ("compose-pass/out", 0, "1 pass"),
-        ("pipeline/out", 0, "1 pass"),
-        ("valkey/out", 0, "1 pass"),
-        ("try-fail/out", 1, "+ accounts[k-2]: balance=130"),
-        ("http-fail/out", 1, "method=POST, path=/charges (2 rows, expected 1)"),
-    ] {
-        let dir = saved.path(name);
-        let summary = || read_json(&Path::new(&dir).join("report.json"))["summary"].take();
-        let released_summary = summary();
-        run(&["verify", &dir]).expect_exit_code(0);
-        assert_stdout(&run(&["judge", &dir]), code, text);
-        assert_eq!(summary(), released_summary, "{name}");
-        run(&["verify", &dir]).expect_exit_code(0);
-    }
-}
-
-/// `verify` ignores the service result of an older revision, so this test rebuilds it.
+/// `verify` does not compare the settings that an older revision discovered.
 #[test]
 fn the_service_facts_of_the_fourth_release_are_read() {
     let saved = SavedRuns::from_archives(&["e5de4c6c"]);
@@ -184,23 +153,9 @@ fn the_suites_that_the_fourth_release_generated_can_be_planned() {
 }
 
 #[test]
-fn the_runs_of_the_fifth_release_verify_and_keep_their_verdicts() {
+fn the_regressions_of_the_fifth_release_are_found_again() {
     let saved = SavedRuns::from_archives(&["5b2617ca"]);
-    run(&["verify", &saved.path("merged/conformance.yaml")]).expect_exit_code(0);
-    for (name, code, text) in [
-        ("merged", 0, "11 pass"),
-        ("try-pass/out", 0, "3 pass"),
-        ("try-fail/out", 1, "e-0007 processed twice"),
-        ("against/out", 1, "REGRESSION against old"),
-    ] {
-        let dir = saved.path(name);
-        let summary = || read_json(&Path::new(&dir).join("report.json"))["summary"].take();
-        let released_summary = summary();
-        run(&["verify", &dir]).expect_exit_code(0);
-        assert_stdout(&run(&["judge", &dir]), code, text);
-        assert_eq!(summary(), released_summary, "{name}");
-    }
-    // `verify` ignores the service result of an older revision, but `judge` has rebuilt it.
+    run(&["judge", &saved.path("against/out")]).expect_exit_code(1);
     let report = read_json(Path::new(&saved.path("against/out/report.json")));
     let regressions = report["service"]["comparison"]["regressions"].as_array().unwrap();
     let names = Vec::from_iter(regressions.iter().map(|entry| entry["name"].as_str().unwrap()));
@@ -221,26 +176,6 @@ fn the_suites_that_the_fifth_release_generated_can_be_planned() {
 }
 
 #[test]
-fn the_runs_of_the_sixth_release_verify_and_keep_their_verdicts() {
-    let saved = SavedRuns::from_archives(&["d66d24c2"]);
-    run(&["verify", &saved.path("merged/conformance.yaml")]).expect_exit_code(0);
-    for (name, code, text) in [
-        ("merged", 0, "11 pass"),
-        ("try-pass/out", 0, "2 pass"),
-        ("try-fail/out", 1, "e-0007 processed twice"),
-        ("against/out", 0, "NO REGRESSION against old"),
-        ("race/out", 1, "e-0004 and e-0005 overlapped"),
-    ] {
-        let dir = saved.path(name);
-        let summary = || read_json(&Path::new(&dir).join("report.json"))["summary"].take();
-        let released_summary = summary();
-        run(&["verify", &dir]).expect_exit_code(0);
-        assert_stdout(&run(&["judge", &dir]), code, text);
-        assert_eq!(summary(), released_summary, "{name}");
-    }
-}
-
-#[test]
 fn the_suites_that_the_sixth_release_generated_can_be_planned() {
     let saved = SavedRuns::from_archives(&["d66d24c2"]);
     for (name, cell) in [
@@ -248,6 +183,20 @@ fn the_suites_that_the_sixth_release_generated_can_be_planned() {
         ("try-pass", "try/failing-then-killed@kafka"),
         ("try-fail", "try/emptied-topic@kafka"),
         ("against", "try/idle-member@kafka"),
+        ("race", "try/overlap-1b@kafka"),
+    ] {
+        assert_stdout(&run(&["plan", &saved.path(name)]), 0, cell);
+    }
+}
+
+#[test]
+fn the_suites_that_the_seventh_release_generated_can_be_planned() {
+    let saved = SavedRuns::from_archives(&["7af67545"]);
+    for (name, cell) in [
+        ("scripts.yaml", "vary/seed-2@kafka"),
+        ("try-pass", "try/malformed@kafka"),
+        ("try-fail", "try/killed-before-ack@kafka"),
+        ("against", "try/ack-timeout@kafka"),
         ("race", "try/overlap-1b@kafka"),
     ] {
         assert_stdout(&run(&["plan", &saved.path(name)]), 0, cell);
@@ -329,22 +278,23 @@ fn a_changed_outcome_or_count_does_not_verify() {
     let saved = SavedRuns::unpack();
     let report = "pass/report.json";
     let conformance = "pass/conformance.yaml";
-    for (name, from, to, message) in [
-        ("fail/report.json", r#""outcome": "fail""#, r#""outcome": "pass""#, ".outcome"),
-        ("sweep/report.json", r#""outcome": "fail""#, r#""outcome": "pass""#, ".outcome"),
-        (report, r#""value": 20"#, r#""value": 21"#, ".counts."),
-        (report, r#""landed": true"#, r#""landed": false"#, ".landed"),
-        (report, r#""pass": 11"#, r#""pass": 12"#, "summary.pass"),
-        (report, r#""pass": 11"#, r#""pass": 0, "pass": 11"#, "duplicate key"),
-        (report, "shown: 3 events", "shown: 2 events", ".hazard_shown"),
-        (conformance, "result: partial", "result: success", "levels.core.result"),
-        (conformance, "passed: 11", "passed: 12", "counts.passed"),
-        (conformance, "shown: 3 events", "shown: 2 events", "hazards."),
+    // A changed rule could explain the differences with exit code 3.
+    for (name, from, to, code, message) in [
+        ("fail/report.json", r#""outcome": "fail""#, r#""outcome": "pass""#, 1, "summary.fail"),
+        ("sweep/report.json", r#""outcome": "fail""#, r#""outcome": "pass""#, 1, "was pass, is"),
+        (report, r#""value": 20"#, r#""value": 21"#, 3, "(changed: counts)"),
+        (report, r#""landed": true"#, r#""landed": false"#, 3, "(changed: faults)"),
+        (report, r#""pass": 11"#, r#""pass": 12"#, 1, "summary.pass"),
+        (report, r#""pass": 11"#, r#""pass": 0, "pass": 11"#, 1, "duplicate key"),
+        (report, "shown: 3 events", "shown: 2 events", 3, "(changed: hazard_shown)"),
+        (conformance, "result: partial", "result: success", 3, "levels.core.result"),
+        (conformance, "passed: 11", "passed: 12", 1, "levels.core.counts"),
+        (conformance, "shown: 3 events", "shown: 2 events", 3, "hazards."),
     ] {
         let path = saved.path(name);
         let original = fs::read_to_string(&path).unwrap();
         fs::write(&path, original.replace(from, to)).unwrap();
-        assert_stdout(&run(&["verify", &path]), 1, message);
+        assert_stdout(&run(&["verify", &path]), code, message);
         fs::write(&path, original).unwrap();
     }
 }
@@ -397,7 +347,6 @@ fn diff_ignores_rewording_and_excludes_only_changed_scenarios() {
     let edited = SavedRuns::unpack();
     let new = edited.path("pass");
     let regenerate_report = || {
-        fs::remove_file(edited.path("pass/report.json")).unwrap();
         run(&["judge", &new]).expect_exit_code(0);
     };
     let subject = json!("ack-timeout.inside-limit@pulsar-4.2.4+pulsar");
@@ -463,13 +412,14 @@ fn no_command_turns_an_interrupted_run_into_a_success() {
 }
 
 #[test]
-fn an_older_merge_without_the_early_end_verifies_and_reports_it() {
+fn an_older_merge_without_the_early_end_is_inconclusive() {
     let saved = SavedRuns::unpack();
     let [chaos, merged] = ["chaos", "once"].map(|name| saved.path(name));
     assert_stdout(&run(&["verify", &chaos]), 0, "ended early: the run was interrupted");
     run(&["report", "merge", &chaos, "--out", &merged]).expect_exit_code(130);
     edit_json(Path::new(&saved.path("once/merged.json")), |index| {
         index["revision"] = 2.into();
+        index.as_object_mut().unwrap().remove("verdicts");
     });
     run(&["judge", &merged]).expect_exit_code(130);
     run(&["verify", &merged]).expect_exit_code(0);
@@ -477,6 +427,6 @@ fn an_older_merge_without_the_early_end_verifies_and_reports_it() {
     let path = saved.path("once/report.json");
     let report = fs::read_to_string(&path).unwrap();
     fs::write(path, report.replace(r#""cancelled": true"#, r#""cancelled": false"#)).unwrap();
-    assert_stdout(&run(&["verify", &merged]), 0, "ended early: the run was interrupted");
+    assert_stdout(&run(&["verify", &merged]), 3, "run.cancelled has changed");
     run(&["judge", &merged]).expect_exit_code(130);
 }

@@ -1,16 +1,27 @@
-//! Tests that `ackproof verify` accepts an intact run and detects each kind of tampering.
+//! Tests that `ackproof verify` accepts an intact run and detects each kind of tampering, and
+//! that no other command derives a result from damaged evidence.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use ackproof::evidence::hashing::sha256_of;
+use serde_json::Value;
 use tempfile::TempDir;
 
-use super::output_dirs::{failing_fixture, files_below, judged_run, read_json};
+use super::output_dirs::{
+    REVISION, edit_json, failing_fixture, files_below, judged_run, read_json, without_engine,
+    write_evidence,
+};
+use super::report::{IMPLEMENTATION, report_conformance};
 use crate::binary::{CliOutput, run};
-use crate::run_fixture::RunFixture;
+use crate::run_fixture::{RunFixture, SUBJECT};
 
 const SUBJECT_HISTORY: &str = "histories/subject.ndjson";
+const BASELINE_HISTORY: &str = "histories/baseline.ndjson";
+
+const CONFORMANCE: &str = "report conformance --implementation FILE";
+/// The commands that present a saved run's result as its own.
+const READERS: [&str; 4] = [CONFORMANCE, "report merge --out OUT", "rerun --out OUT", "compare"];
 
 fn verify(dir: &TempDir, options: &[&str]) -> CliOutput {
     let report = dir.path().join("report.json");
@@ -36,6 +47,27 @@ fn root_hash(dir: &TempDir) -> String {
 /// The path and the contents of every file.
 fn snapshot(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     files_below(dir).iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect()
+}
+
+/// Asserts that each command refuses the run with this message, and writes nothing.
+fn assert_gives_no_result(dir: &TempDir, commands: &[&str], message: &str) {
+    let scratch = tempfile::tempdir().unwrap();
+    let [file, out] = ["implementation.yaml", "out"].map(|name| scratch.path().join(name));
+    fs::write(&file, IMPLEMENTATION).unwrap();
+    let before = snapshot(dir.path());
+    for command in commands {
+        let mut arguments = Vec::from_iter(command.split(' ').map(|word| match word {
+            "FILE" => file.to_str().unwrap(),
+            "OUT" => out.to_str().unwrap(),
+            _ => word,
+        }));
+        arguments.push(dir.path().to_str().unwrap());
+        let output = without_engine(&arguments);
+        let error = &output.expect_exit_code(2).stderr;
+        assert!(error.contains(message), "{command}: {error}");
+        assert!(!out.exists() && snapshot(dir.path()) == before, "{command} wrote a file");
+    }
+    verify(dir, &[]).expect_exit_code(1);
 }
 
 fn move_and_symlink(from: &Path, to: &Path) {
@@ -107,24 +139,114 @@ fn root_hash_detects_a_history_that_was_edited_with_its_hash() {
     assert!(output.stdout.contains(&format!("{original_root} was expected")), "{}", output.stdout);
 }
 
-/// The new report matches the evidence, but the evidence is still damaged.
+/// Without the subject's history, the failure would be merely inconclusive.
 #[test]
-fn edited_history_does_not_verify_after_judge() {
-    let dir = judged_run(RunFixture::new(), 0);
-    replace_in_file(&dir, SUBJECT_HISTORY, "payload-1", "payload-2");
-    judge(&dir).expect_exit_code(3);
-    let output = verify(&dir, &[]);
-    output.expect_exit_code(1);
-    assert!(output.stdout.contains("changed after the run"), "{}", output.stdout);
+fn no_command_derives_a_result_from_damaged_evidence() {
+    type Damage = fn(&TempDir);
+    let damages: [(Damage, &str); 6] = [
+        (|dir| fs::remove_file(dir.path().join(SUBJECT_HISTORY)).unwrap(), "is missing"),
+        (|dir| fs::write(dir.path().join(SUBJECT_HISTORY), "{").unwrap(), "was changed"),
+        (|dir| replace_in_file(dir, SUBJECT_HISTORY, "payload-1", "payload-2"), SUBJECT_HISTORY),
+        (|dir| fs::write(dir.path().join(BASELINE_HISTORY), "").unwrap(), BASELINE_HISTORY),
+        (|dir| replace_in_file(dir, "plan.json", "\"seed\":7", "\"seed\":8"), "was changed"),
+        (|dir| fs::remove_file(dir.path().join("plan.json")).unwrap(), "plan.json"),
+    ];
+    for (damage, message) in damages {
+        let dir = judged_run(failing_fixture(), 1);
+        damage(&dir);
+        assert_gives_no_result(&dir, &[&["judge"][..], &READERS].concat(), message);
+        assert!(ackproof::judge(dir.path()).is_err(), "{message}");
+    }
 }
 
 #[test]
-fn edited_baseline_is_damaged_evidence_rather_than_a_failed_baseline() {
-    let dir = judged_run(RunFixture::new(), 0);
-    replace_in_file(&dir, "histories/baseline.ndjson", "payload-1", "payload-2");
+fn a_unit_that_was_removed_from_the_run_record_is_damage() {
+    let dir = judged_run(failing_fixture(), 1);
+    edit_json(&dir.path().join("run.json"), |record| {
+        record["units"].as_object_mut().unwrap().remove(SUBJECT);
+    });
+    assert_gives_no_result(&dir, &READERS, "run.json was changed after the run");
+    assert!(judge(&dir).expect_exit_code(3).stderr.contains("the report DIFFERS"));
+}
+
+/// A full disk can truncate a history before the run hashes it.
+#[test]
+fn a_history_that_was_recorded_truncated_is_inconclusive_and_gives_no_conformance_report() {
+    let dir = tempfile::tempdir().unwrap();
+    write_evidence(RunFixture::new(), dir.path());
+    let baseline = dir.path().join(BASELINE_HISTORY);
+    let whole_hash = sha256_of(&fs::read(&baseline).unwrap());
+    fs::write(&baseline, "{").unwrap();
+    replace_in_file(&dir, "run.json", &whole_hash, &sha256_of(b"{"));
     judge(&dir).expect_exit_code(3);
     let report = read_json(&dir.path().join("report.json"));
     assert_eq!(report["cells"][0]["cause"], "damaged_evidence", "{report:#}");
+    assert_gives_no_result(&dir, &[CONFORMANCE], "damaged evidence");
+}
+
+#[test]
+fn an_edited_plan_does_not_decide_a_comparison() {
+    let dir = judged_run(RunFixture::new(), 0);
+    replace_in_file(&dir, "plan.json", "\"seed\":7", "\"seed\":8");
+    let path = dir.path().to_str().unwrap();
+    assert!(run(&["diff", path, path]).stderr.contains("plan.json: it was changed after the run"));
+    let refused = without_engine(&["run", "suites", "--baseline", path]);
+    assert!(refused.expect_exit_code(2).stderr.contains("it was changed after the run"));
+}
+
+#[test]
+fn any_edit_of_a_page_is_detected_in_its_directory() {
+    let dir = judged_run(failing_fixture(), 1);
+    report_conformance(&dir, IMPLEMENTATION).expect_exit_code(0);
+    let verify_directory = || run(&["verify", dir.path().to_str().unwrap()]);
+    verify_directory().expect_exit_code(0);
+    for name in ["junit.xml", "summary.md", "index.html", "conformance.html", "conformance.yaml"] {
+        let path = dir.path().join(name);
+        let original = fs::read_to_string(&path).unwrap();
+        let (without_last_line, _) = original.trim_end().rsplit_once('\n').unwrap();
+        for edited in [original.replacen("fail", "pass", 1), format!("{without_last_line}\n")] {
+            fs::write(&path, edited).unwrap();
+            let output = verify_directory();
+            let listed = &output.expect_exit_code(1).stdout;
+            assert!(listed.contains(&format!("{name}: ")), "{name}: {listed}");
+        }
+        fs::write(&path, original).unwrap();
+    }
+}
+
+/// Lowering the revision makes a run look as it does to a later release.
+#[test]
+fn the_digest_of_a_run_or_a_merge_shows_an_edit_in_a_later_release() {
+    let plain = without_engine(&["run", "suites", "--quiet"]).out_dir;
+    let merged = tempfile::tempdir().unwrap();
+    let [from, to] = [&plain, &merged].map(|dir| dir.path().to_str().unwrap());
+    run(&["report", "merge", from, "--out", to]).expect_exit_code(3);
+    for (dir, record) in [(&plain, "run.json"), (&merged, "merged.json")] {
+        let edit_record = |edit: fn(&mut Value)| {
+            let reported_hash = root_hash(dir);
+            edit_json(&dir.path().join(record), edit);
+            assert!(verify(dir, &[]).expect_exit_code(1).stdout.contains("run.root_hash"));
+            let actual_hash = ackproof::judge(dir.path()).unwrap().run.root_hash;
+            replace_in_file(dir, "report.json", &reported_hash, &actual_hash);
+        };
+        run(&["verify", dir.path().to_str().unwrap()]).expect_exit_code(0);
+        edit_record(|record| record["revision"] = (REVISION - 1).into());
+        verify(dir, &[]).expect_exit_code(0);
+
+        replace_in_file(dir, "report.json", "\"cause\": \"environment\"", "\"cause\": \"oom\"");
+        assert!(verify(dir, &[]).expect_exit_code(1).stdout.contains("the one that the run wrote"));
+        edit_record(|record| drop(record.as_object_mut().unwrap().remove("verdicts")));
+        assert!(verify(dir, &[]).expect_exit_code(3).stdout.contains("(changed: cause)"));
+    }
+}
+
+#[test]
+fn an_edited_run_record_does_not_verify_after_judge() {
+    let dir = without_engine(&["run", "suites", "--quiet"]).out_dir;
+    edit_json(&dir.path().join("run.json"), |record| record["strict"] = true.into());
+    judge(&dir).expect_exit_code(3);
+    let output = verify(&dir, &[]);
+    assert!(output.expect_exit_code(1).stdout.contains("the verdicts that the run recorded"));
 }
 
 /// A report that does not match the evidence may be the only trace of tampering.
