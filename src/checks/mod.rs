@@ -243,7 +243,7 @@ macro_rules! checks {
         /// A check that a scenario applies.
         #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
         #[serde(rename_all = "snake_case")]
-        #[allow(clippy::large_enum_variant, reason = "a released variant cannot be boxed")]
+        #[allow(clippy::large_enum_variant, reason = "a unit has only a few checks")]
         pub enum CheckSpec {
             $($(#[$($about)+])+ $variant($file::$spec),)+
         }

@@ -1,5 +1,5 @@
-//! The trait that every built-in check implements. Its result says more than a [`Finding`], which
-//! is released and cannot grow, so the public [`Check`] is derived from it.
+//! The trait that every built-in check implements. Its result says more than a [`Finding`], so
+//! the public [`Check`] is derived from it.
 
 use super::caveat::Caveat;
 use super::{Check, Finding, Scope};

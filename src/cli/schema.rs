@@ -36,7 +36,7 @@ impl From<Kind> for FileKind {
     }
 }
 
-/// The argument of `ackproof schema`. [`Kind`] is released, so it cannot gain a variant.
+/// The argument of `ackproof schema`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Document {
     SuiteLanguage(Kind),

@@ -13,7 +13,7 @@ pub(crate) type HistoryFiles = BTreeMap<String, Result<PathBuf, String>>;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LoadError {
-    /// The released `judge` takes this reason as a string.
+    /// `verdict::judge` takes this reason as a string.
     #[error("{0}")]
     Unusable(String),
     #[error(transparent)]

@@ -15,7 +15,7 @@ use crate::suite::problem::{Problem, ProblemDetails};
 use crate::suite::rule::Rule;
 use crate::suite::server_pin::{self, IMAGE_HELP};
 
-/// `ServerKey` and `plan.json` are released and have no field for an image, so it is stored in
+/// `ServerKey` and `plan.json` have no field for an image, so it is stored in
 /// `settings` as JSON, under this prefix followed by the pin. Such a key is not a valid setting
 /// name, so older releases fail instead of testing the upstream image. Only this file knows that.
 const KEY_PREFIX: &str = "ackproof:image:";

@@ -1,4 +1,4 @@
-//! The facts of a cell that its released report type has only as text in its reason.
+//! The facts of a cell that its report has only as text in its reason.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,7 +58,7 @@ impl CellNotes {
     }
 }
 
-/// For the released library functions that get only a report. This is the one place that reads
+/// For the functions that get only a report. This is the one place that reads
 /// notes back from sentences. The commands use those of [`super::judge_with_notes`].
 pub(crate) fn recover(report: &RunReport) -> NotesByCell {
     let mut notes = NotesByCell::new();

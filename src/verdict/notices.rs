@@ -1,5 +1,5 @@
-//! Turns the risks and warnings of a service into notices. The report types cannot grow, so a
-//! report has each as a finding whose `check` names its kind. Only this file converts the two.
+//! Turns the risks and warnings of a service into notices. A report has each as a finding
+//! whose `check` names its kind. Only this file converts the two.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! The set-up failures that need other advice than the rest of their cause.
 //!
-//! `EnvError`, the history's `trouble` record and `CellReport` are released and cannot gain a
-//! field, so only the reason of a cell shows the kind of failure.
+//! `EnvError`, the history's `trouble` record and `CellReport` have no field for the kind of
+//! failure, so only the reason of a cell shows it.
 
 use super::CellReport;
 use crate::names::Cause;

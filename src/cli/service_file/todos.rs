@@ -23,7 +23,7 @@ pub(in crate::cli) fn open_todos(path: &Path) -> Vec<Problem> {
             let range = end - comment.len()..end;
             let help = String::from("complete it, and then delete the comment");
             let details = ProblemDetails::new(format!("open {comment}")).help(help).warning();
-            // The set of rules cannot grow, and a TODO stands for a value that is missing.
+            // A TODO stands for a value that is missing.
             let rule = Rule::MissingKey;
             problems.push(Problem::at(rule, &source.display, &source.text, range, details));
         }

@@ -9,7 +9,7 @@ use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
 use crate::suite::{LoadedFiles, Problem};
 
-/// `Request` is released and cannot grow, so each file is one of its `overrides`, with this prefix.
+/// Each file is one of the `overrides` of a `Request`, with this prefix.
 /// Only this file knows that.
 const PREFIX: &str = "ackproof:server-config=";
 /// Upstream's largest file has about 100 KB.

@@ -8,7 +8,7 @@ use crate::plan::server_features::feature_of_group_config;
 use crate::plan::{Plan, Request, Unit};
 use crate::suite::manifest::MissingCapability;
 
-/// `Request` is released and cannot grow, so this is one of its `overrides`.
+/// One of the `overrides` of a `Request`.
 const IGNORE_VERSION: &str = "ackproof:features-of-cluster";
 
 impl Request {

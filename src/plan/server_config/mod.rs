@@ -14,7 +14,7 @@ use super::{Plan, ServerKey};
 use crate::names::{BrokerKind, properties};
 use crate::spec::swap::ServerUpgradePath;
 
-/// `ServerKey` is released, so each version's configuration is stored in its `settings` as JSON,
+/// Each version's configuration is stored in the `settings` of its `ServerKey` as JSON,
 /// under this prefix followed by the pin.
 const KEY_PREFIX: &str = "ackproof:config:";
 

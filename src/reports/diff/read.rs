@@ -47,7 +47,7 @@ pub struct Cell {
     counts: BTreeMap<String, Option<SourcedCount>>,
     /// Durations in milliseconds.
     ages: BTreeMap<String, Option<u64>>,
-    /// Whether its run ended early. `Run` and `Report` are public and cannot gain a field.
+    /// Whether its run ended early.
     #[serde(skip)]
     ended_early: bool,
 }

@@ -1,4 +1,4 @@
-//! The `restart` fault with every value that a suite can write. The released [`RestartSpec`] cannot
+//! The `restart` fault with every value that a suite can write. [`RestartSpec`] cannot
 //! name a bookie or ZooKeeper, so validation, the injector and the receipt work with this form.
 
 use schemars::JsonSchema;
@@ -50,7 +50,7 @@ impl Restart {
         super::describe(&self.id, self.target.server(), &self.in_phase, self.at.as_ref())
     }
 
-    /// The same fault as the released type, unless it has a value that only a cluster takes.
+    /// The same fault as a [`RestartSpec`], unless it has a value that only a cluster takes.
     pub(crate) fn to_released(&self) -> Option<RestartSpec> {
         let is_plain = matches!(self.target, RestartTarget::Broker | RestartTarget::Database);
         let how = self.how.shutdown().filter(|_| is_plain && self.count.is_none())?;
