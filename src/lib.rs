@@ -25,6 +25,8 @@ mod manual;
 
 mod erased;
 
+mod user_file;
+
 #[doc(hidden)]
 pub mod names;
 

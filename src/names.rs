@@ -4,7 +4,6 @@
 pub(crate) mod action;
 pub(crate) mod address;
 pub(crate) mod client_setting;
-pub(crate) mod encoding;
 pub mod event_id;
 pub(crate) mod id_scope;
 pub(crate) mod identity;

@@ -36,9 +36,10 @@ pub fn rewrite(mut text: String, rng: &mut Rng) -> Vec<u8> {
     let end = *rng.choose(&["", "...\n", "---\n", "...\n# end"]);
     let newline = *rng.choose(&["\n", "\r\n"]);
     let text = format!("{start}{text}{end}").replace('\n', newline);
+    let with_bom = format!("\u{feff}{}", text.trim_start_matches('\u{feff}'));
     match rng.below(6) {
-        0 => text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-        1 => text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        0 => with_bom.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        1 => with_bom.encode_utf16().flat_map(u16::to_be_bytes).collect(),
         _ => text.into_bytes(),
     }
 }

@@ -1,5 +1,5 @@
 //! Fuzzes the readers of a Kafka client's properties and JKS truststore. An input fails if it
-//! panics, or if an error has the password.
+//! panics, if an error has the password, or if its encoding changes its text.
 
 mod chance;
 #[allow(dead_code)]
@@ -11,6 +11,9 @@ mod jks;
 #[allow(dead_code)]
 #[path = "../../src/names/properties.rs"]
 mod properties;
+#[allow(dead_code, unused_imports)]
+#[path = "../../src/user_file/mod.rs"]
+mod user_file;
 
 /// The path under which `client_properties` finds this module in the library.
 mod names {
@@ -34,8 +37,21 @@ fn main() -> ExitCode {
 
 fn check_input(rng: &mut Rng) {
     let _ = jks::certificates(&mutated(TRUSTSTORE, rng));
-    if let Err(error) = read(&String::from_utf8_lossy(&mutated(PROPERTIES, rng))) {
+    let bytes = mutated(PROPERTIES, rng);
+    if let Ok(text) = user_file::decode(&bytes)
+        && let Err(error) = read(&text)
+    {
         assert!(!format!("{error} {error:?}").contains(PART_OF_PASSWORD));
+    }
+    check_encodings(&String::from_utf8_lossy(&bytes));
+}
+
+fn check_encodings(text: &str) {
+    let with_bom = format!("\u{feff}{text}");
+    let utf16: Vec<u8> = with_bom.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let expected = (!text.contains('\0')).then_some(text);
+    for bytes in [with_bom.as_bytes(), utf16.as_slice()] {
+        assert_eq!(user_file::decode(bytes).ok().as_deref(), expected);
     }
 }
 

@@ -2,8 +2,6 @@
 //! panics, or if a text that was read would not be published unchanged.
 
 mod chance;
-#[path = "../../src/names/encoding.rs"]
-mod encoding;
 #[allow(dead_code)]
 #[path = "../../src/drivers/messages/export/mod.rs"]
 mod export;
@@ -14,11 +12,11 @@ mod id_location;
 #[allow(dead_code)]
 #[path = "../../src/suite/definition/template.rs"]
 mod template;
+#[allow(dead_code, unused_imports)]
+#[path = "../../src/user_file/mod.rs"]
+mod user_file;
 
 /// The paths under which `export` finds these modules in the library.
-mod names {
-    pub(crate) use crate::encoding;
-}
 mod suite {
     pub(crate) use crate::{id_location, template};
 }

@@ -5,14 +5,12 @@ mod chance;
 #[allow(dead_code, unused_imports)]
 #[path = "../../src/brokers/schemas/codec/mod.rs"]
 mod codec;
-#[path = "../../src/names/encoding.rs"]
-mod encoding;
 mod harness;
+#[allow(dead_code, unused_imports)]
+#[path = "../../src/user_file/mod.rs"]
+mod user_file;
 
 /// The paths under which `codec` finds these in the library. `suites.rs` fuzzes the YAML parser.
-mod names {
-    pub(crate) use crate::encoding;
-}
 mod suite {
     pub(crate) use ackproof::suite::problem;
 

@@ -3,9 +3,10 @@
 
 mod chance;
 mod damage;
-#[path = "../../src/names/encoding.rs"]
-mod encoding;
 mod forms;
+#[allow(dead_code, unused_imports)]
+#[path = "../../src/user_file/mod.rs"]
+mod user_file;
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
@@ -189,7 +190,7 @@ fn check_input(
     if number.is_multiple_of(REPEAT_EVERY) && problems != validate(&load(&[path])) {
         return Err("two answers for one file".to_owned());
     }
-    let text = encoding::decode(bytes).unwrap_or_default();
+    let text = user_file::decode(bytes).unwrap_or_default();
     let lines: Vec<&str> = text.split('\n').collect();
     for problem in &problems {
         if !has_valid_position(problem, &lines) {

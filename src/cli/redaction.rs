@@ -2,11 +2,12 @@
 //! variables and the log writer.
 
 use std::io::{self, Write};
+use std::path::Path;
 
 use super::output;
 use crate::drivers::planning::secrets::REDACTION_VARIABLE;
 use crate::evidence::secrets;
-use crate::names::encoding::decode;
+use crate::user_file::{self, FileKind};
 
 /// Redacts, from now on, the patterns in the file that `ACKPROOF_HIDE` names. After an error the
 /// caller must stop, or it could write the secrets that these patterns cover.
@@ -15,8 +16,8 @@ pub fn load_redaction_patterns() -> Result<(), Vec<String>> {
         return Ok(());
     };
     let problem = |reason: String| format!("{REDACTION_VARIABLE}={}: {reason}", file.display());
-    let bytes = std::fs::read(&file).map_err(|error| vec![problem(error.to_string())])?;
-    let text = decode(&bytes).map_err(|reason| vec![problem(reason)])?;
+    let text = user_file::read_text(Path::new(&file), FileKind::PATTERNS)
+        .map_err(|error| vec![problem(error.problem.to_string())])?;
     let patterns = secrets::parse_patterns(&text)
         .map_err(|reasons| reasons.into_iter().map(problem).collect::<Vec<_>>())?;
     secrets::set_user_patterns(patterns);

@@ -17,9 +17,9 @@ use crate::reports::conformance::standings::{Assessment, Standing};
 use crate::reports::conformance::{CONFORMANCE_FILE, Conformance, Implementation, LevelCounts};
 use crate::reports::html::conformance::{CONFORMANCE_PAGE, ConformancePage};
 use crate::reports::{checksum, write_atomically};
-use crate::saved::limit::SizeLimit;
 use crate::saved::parts::{SavedRun, fingerprints};
 use crate::suite::parse::parse_document;
+use crate::user_file::{self, FileKind};
 use crate::verdict::RunReport;
 
 #[derive(Debug, Subcommand)]
@@ -69,7 +69,8 @@ pub fn report(command: &ReportCommand) -> u8 {
 /// Writes `conformance.yaml` into the run's directory, and returns a summary.
 fn write_conformance(dir: &Path, implementation_file: &Path) -> Result<String, String> {
     let with_path = |reason: String| format!("{}: {reason}", implementation_file.display());
-    let text = SizeLimit::CONFORMANCE.read_text(implementation_file).map_err(|e| e.to_string())?;
+    let text = user_file::read_text(implementation_file, FileKind::CONFORMANCE)
+        .map_err(|e| e.to_string())?;
     let implementation: Implementation = parse_document(&text).map_err(with_path)?;
     implementation.validate().map_err(with_path)?;
     let _lock = DirectoryLock::acquire(dir).map_err(|e| format!("cannot judge: {e}"))?;
@@ -184,7 +185,7 @@ pub(super) fn conformance_file(
 fn compare_documents(paths: &[PathBuf]) -> Result<String, String> {
     let mut documents = Vec::new();
     for path in paths {
-        let text = SizeLimit::CONFORMANCE.read_text(path).map_err(|e| e.to_string())?;
+        let text = user_file::read_text(path, FileKind::CONFORMANCE).map_err(|e| e.to_string())?;
         let file = ConformanceFile::parse(&text).map_err(|e| format!("{}: {e}", path.display()))?;
         documents.push(file);
     }

@@ -54,7 +54,7 @@ static USER_PATTERNS: OnceLock<Vec<Regex>> = OnceLock::new();
 pub fn parse_patterns(text: &str) -> Result<Vec<Regex>, Vec<String>> {
     let mut patterns = Vec::new();
     let mut problems = Vec::new();
-    for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
+    for (number, line) in (1..).zip(text.lines().map(str::trim)) {
         if line.is_empty() || line.starts_with('#') {
             continue;
         }

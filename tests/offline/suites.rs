@@ -152,7 +152,7 @@ fn unreadable_files_are_reported_as_problems() {
     let problems = validate(&[directory.path()]).problems;
     let expected = [
         "invalid UTF-16LE on line 1: save the file as UTF-8 text",
-        "file is too large: 2097152 bytes",
+        "it is larger than 1 MiB, the limit for ackproof's YAML files: split the file",
     ];
     assert_eq!(messages(&problems), expected);
 }
@@ -190,7 +190,7 @@ fn only_regular_files_are_read() {
     std::os::unix::fs::symlink(smallest, path("link.yaml")).unwrap();
     std::fs::copy(format!("{VALID}/pins.yaml"), path("pins.yaml")).unwrap();
     let validation = validate(&[directory.path()]);
-    let not_regular = "not a regular file";
+    let not_regular = "it is a pipe or a device, not a regular file: save its content to a file";
     let expected = ["no such file or directory", not_regular, not_regular, not_regular];
     assert_eq!(messages(&validation.problems), expected);
     assert_eq!(validation.scenarios, 1, "a link to a regular file is followed");

@@ -16,10 +16,10 @@ use super::transport::{self, Address};
 use super::truststore::{self, Certificates};
 use crate::evidence::secrets;
 use crate::names::BrokerKind;
-use crate::names::encoding::decode;
 use crate::plan::external::BrokerSettings;
 use crate::suite::parse::parse_document_with_line;
 use crate::suite::pins::is_pin;
+use crate::user_file::{self, FileKind};
 
 /// Also that of the runner's own Pulsar.
 pub(crate) const DEFAULT_TENANT: &str = "public";
@@ -292,8 +292,7 @@ impl ClusterFile {
             (Some(name), _) => Some(credential(name, std::env::var(name).unwrap_or_default())?),
             (None, Some(path)) => {
                 let path = directory.join(path);
-                let text = std::fs::read_to_string(&path)
-                    .map_err(|source| ClusterError::Unreadable { path: path.clone(), source })?;
+                let text = user_file::read_text(&path, FileKind::CREDENTIAL)?;
                 Some(credential(&path.to_string_lossy(), text)?)
             }
             (None, None) => match self.sasl.as_ref().and_then(|sasl| sasl.inline_password.as_ref())
@@ -320,7 +319,7 @@ impl ClusterFile {
 }
 
 fn read_text(path: &Path) -> Result<String, ClusterError> {
-    decode(&std::fs::read(path)?).map_err(ClusterError::Syntax)
+    user_file::read_text(path, FileKind::CLUSTER).map_err(|error| error.problem.into())
 }
 
 fn credential(source: &str, text: String) -> Result<String, ClusterError> {

@@ -1,19 +1,21 @@
 //! Why a cluster file, or an address, credential or certificate in it, cannot be used.
 
-use std::io;
 use std::path::PathBuf;
 
 use super::client_properties::PropertiesError;
 use super::cluster_file::MAX_PREFIX_BYTES;
 use crate::names::BrokerKind;
+use crate::user_file::{ReadError, ReadProblem};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ClusterError {
+    /// For the cluster file or its properties, which the caller names.
     #[error(transparent)]
-    Io(#[from] io::Error),
-    #[error("cannot read {path}: {source}")]
-    Unreadable { path: PathBuf, source: io::Error },
-    /// From the text decoder or the YAML parser.
+    Unreadable(#[from] ReadProblem),
+    /// For a credential or a certificate.
+    #[error(transparent)]
+    UnreadableReference(#[from] ReadError),
+    /// From the YAML parser.
     #[error("{0}")]
     Syntax(String),
     #[error(transparent)]

@@ -59,6 +59,24 @@ fn a_password_keeps_its_special_characters() {
 }
 
 #[test]
+fn a_password_and_a_certificate_from_windows_are_read() {
+    let certificate = STANDARD.encode(&jks::certificates(TRUSTSTORE).unwrap()[0]);
+    let pem = format!("-----BEGIN CERTIFICATE-----\r\n{certificate}\r\n-----END CERTIFICATE-----");
+    let text = "{broker: kafka, vendor: x, version: 4.3.1, address: 'localhost:1', ca_file: ca, \
+                sasl: {mechanism: PLAIN, username: a, password_file: password}}";
+    let encoders: [fn(String) -> Vec<u8>; 2] =
+        [String::into_bytes, |text| text.encode_utf16().flat_map(u16::to_le_bytes).collect()];
+    for encode in encoders {
+        let dir = tempfile::tempdir().unwrap();
+        for (name, content) in [("password", PASSWORD), ("ca", pem.as_str())] {
+            fs::write(dir.path().join(name), encode(format!("\u{feff}{content}\r\n"))).unwrap();
+        }
+        let cluster = ClusterFile::parse(text).unwrap().load(dir.path()).unwrap();
+        assert_eq!(cluster.secret.as_deref(), Some(PASSWORD));
+    }
+}
+
+#[test]
 fn a_yaml_file_overrides_its_properties() {
     let text = "broker: kafka\nvendor: Example\nversion: 3.9.1\naddress: localhost:9094\n\
                 prefix: team.\nproperties_file: client.properties";

@@ -1,26 +1,27 @@
 //! Reads the CA certificates of a cluster from PEM files or a JKS truststore.
 
+use std::fs;
 use std::path::Path;
-use std::{fs, io};
 
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 
 use super::error::ClusterError;
 use super::jks;
+use crate::user_file::{self, FileKind};
 use crate::verdict::command::shell_quote;
 
 pub(super) type Certificates = Vec<CertificateDer<'static>>;
 
 /// The path can also be a directory, as for librdkafka.
 pub(super) fn read(path: &Path) -> Result<Certificates, ClusterError> {
-    let unreadable = |source: io::Error| ClusterError::Unreadable { path: path.into(), source };
+    let read_file = |file: &Path| user_file::read_bytes(file, FileKind::CERTIFICATES);
     let certificates: Certificates = match fs::read_dir(path) {
         Ok(entries) => {
-            let files = entries.filter_map(|entry| fs::read(entry.ok()?.path()).ok());
+            let files = entries.filter_map(|entry| read_file(&entry.ok()?.path()).ok());
             files.flat_map(|bytes| parse(&bytes)).collect()
         }
-        Err(_) => parse(&fs::read(path).map_err(unreadable)?),
+        Err(_) => parse(&read_file(path)?),
     };
     if certificates.is_empty() {
         return Err(ClusterError::Truststore { quoted_path: shell_quote(&path.to_string_lossy()) });
@@ -33,7 +34,7 @@ pub(super) fn parse(bytes: &[u8]) -> Certificates {
     if let Some(certificates) = jks::certificates(bytes) {
         return certificates.into_iter().map(CertificateDer::from).collect();
     }
-    let pem = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
-    let parsed: Result<Certificates, _> = CertificateDer::pem_slice_iter(pem).collect();
+    let pem = user_file::decode(bytes).unwrap_or_default();
+    let parsed: Result<Certificates, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
     parsed.unwrap_or_default()
 }

@@ -157,7 +157,7 @@ pub(super) fn default_file(dir: &Path) -> Option<PathBuf> {
 }
 
 fn load(path: &Path) -> Result<SourceFile, Vec<Problem>> {
-    if !path.is_file() {
+    if !path.exists() {
         let help = "check the path, or draft a service file with `ackproof init --compose FILE`";
         let details = ProblemDetails::new("no such service file").help(help.to_owned());
         let name = path.display().to_string();

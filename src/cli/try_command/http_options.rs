@@ -1,18 +1,13 @@
 //! The options of `try` and `chaos` that replace the HTTP APIs of a service with recording
 //! endpoints.
 
-use std::fs::File;
-use std::io::Read as _;
 use std::path::Path;
 
 use clap::Args;
 
-use crate::names::encoding;
 use crate::suite::endpoint::{EndpointSpec, RouteResponse};
 use crate::suite::program::ProgramSpec;
-
-/// The generated suite repeats a body for many scenarios, and its size is limited.
-const MAX_BODY_KIB: u64 = 16;
+use crate::user_file::{self, FileKind};
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum HttpOptionError {
@@ -39,7 +34,7 @@ pub(crate) struct HttpOptions {
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     http: Vec<String>,
     /// Respond to a route, as in `pay=POST /charges 201 {"id":"{id}"}` (repeatable). A body
-    /// `@FILE` is read from that text file, of up to 16 KiB. Write `@@` for a leading `@`.
+    /// `@FILE` is read from that text file. Write `@@` for a leading `@`.
     #[arg(long, value_name = "NAME=ROUTE STATUS [BODY]")]
     http_response: Vec<String>,
     /// Forward an endpoint's other requests to your own mock server (repeatable).
@@ -134,18 +129,13 @@ fn resolve_body(text: &str) -> Result<String, HttpOptionError> {
 }
 
 fn read_body(path: &Path) -> Result<String, String> {
-    if !path.is_file() {
-        return Err(String::from("no such file; write `@@` if the body itself starts with `@`"));
-    }
-    let max_bytes = MAX_BODY_KIB << 10;
-    let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(max_bytes + 1).read_to_end(&mut bytes));
-    let length = read.map_err(|error| error.to_string())?;
-    let advice = "serve it from a mock with --http-forward";
-    if length as u64 > max_bytes {
-        return Err(format!("it is larger than {MAX_BODY_KIB} KiB; {advice}"));
-    }
-    encoding::decode(&bytes).map_err(|problem| format!("{problem}; or {advice}"))
+    user_file::read_text(path, FileKind::RESPONSE_BODY).map_err(|error| {
+        if error.problem.is_not_found() {
+            String::from("no such file; write `@@` if the body itself starts with `@`")
+        } else {
+            error.problem.to_string()
+        }
+    })
 }
 
 #[cfg(test)]

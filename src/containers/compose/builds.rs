@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use super::project::{Build, Project, Service};
 use super::shell::expand;
 use crate::evidence::hashing::sha256_of;
+use crate::user_file::{self, FileKind};
 
 impl Project {
     /// Gives a `build` to each service that runs the image of another, and links each build to
@@ -112,7 +113,9 @@ struct Reference {
 
 impl Dockerfile {
     fn of(build: &Build) -> Self {
-        let file = build.dockerfile_path().and_then(|path| std::fs::read_to_string(path).ok());
+        let file = build
+            .dockerfile_path()
+            .and_then(|path| user_file::read_text(&path, FileKind::PROJECT_FILE).ok());
         let text = file.or_else(|| build.dockerfile_inline.clone()).unwrap_or_default();
         let mut arguments: BTreeMap<String, String> = build.arguments();
         let mut stages = Vec::new();

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use crate::user_file::ReadError;
+
 /// Compose's output is redacted before it is stored here.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ComposeError {
@@ -12,6 +14,8 @@ pub(crate) enum ComposeError {
     NotInstalled,
     #[error("Compose file `{0}` not found")]
     NoFile(PathBuf),
+    #[error(transparent)]
+    Unreadable(#[from] ReadError),
     #[error("cannot run Compose: {0}")]
     Spawn(#[from] std::io::Error),
     #[error("`docker compose config` failed: {0}")]

@@ -11,6 +11,7 @@ use super::error::ComposeError;
 use super::project::{Project, invalid_output};
 use crate::evidence::secrets::redact;
 use crate::suite::parse::parse_document;
+use crate::user_file::{self, FileKind};
 
 /// In the order in which Compose looks for them.
 pub(crate) const DEFAULT_NAMES: [&str; 4] =
@@ -31,8 +32,12 @@ impl Project {
     /// one.
     pub(crate) fn read(files: &[impl AsRef<Path>]) -> Result<Self, ComposeError> {
         let files: Vec<&Path> = files.iter().map(AsRef::as_ref).collect();
-        if let Some(file) = files.iter().find(|file| !file.is_file()) {
-            return Err(ComposeError::NoFile(file.to_path_buf()));
+        for file in &files {
+            if !file.exists() {
+                return Err(ComposeError::NoFile(file.to_path_buf()));
+            }
+            // Compose reads it several times, and without a limit.
+            user_file::read_bytes(file, FileKind::COMPOSE)?;
         }
         let mut project = match read_document(&files, &["*"]) {
             Ok(document) => project_of(document, &files)?,

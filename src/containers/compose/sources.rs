@@ -9,6 +9,7 @@ use super::addresses::addresses_in;
 use super::mounts::file_mounts;
 use super::project::{Project, Service};
 use super::words::{has_word, is_listed};
+use crate::user_file::{self, FileKind};
 
 /// These bound the time that a large repository takes. Shallow files are read first.
 const MAX_ENTRIES: usize = 5000;
@@ -111,6 +112,6 @@ fn can_have_address(line: &str) -> bool {
 }
 
 pub(super) fn read_small(path: &Path) -> Option<String> {
-    path.metadata().ok().filter(|file| file.is_file() && file.len() <= MAX_FILE_BYTES)?;
-    fs::read_to_string(path).ok()
+    path.metadata().ok().filter(|file| file.len() <= MAX_FILE_BYTES)?;
+    user_file::read_text(path, FileKind::PROJECT_FILE).ok()
 }

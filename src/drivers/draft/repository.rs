@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use super::names::has_word;
 use crate::containers::compose::project::Project;
+use crate::user_file::{self, FileKind};
 
 /// Bounds the time that a very large repository takes.
 const MAX_ENTRIES: usize = 20_000;
-const MAX_FILE_BYTES: u64 = 1 << 20;
 const SKIPPED_FOLDERS: [&str; 10] = [
     "node_modules",
     "vendor",
@@ -124,10 +124,7 @@ pub(super) fn stem(file: &Path) -> &str {
 
 /// Empty for a file that is large or unreadable.
 pub(super) fn read(file: &Path) -> String {
-    let is_small =
-        file.metadata().is_ok_and(|found| found.is_file() && found.len() <= MAX_FILE_BYTES);
-    let bytes = if is_small { fs::read(file).unwrap_or_default() } else { Vec::new() };
-    String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned()
+    user_file::read_text(file, FileKind::PROJECT_FILE).unwrap_or_default()
 }
 
 fn consumes(source: &str) -> bool {

@@ -18,6 +18,7 @@ use crate::env::checkout::embedded;
 use crate::evidence::hashing::sha256_of;
 use crate::plan::Request;
 use crate::saved::EvidenceError;
+use crate::suite::{Problem, read_text};
 
 /// The output directory, below that of the suite.
 pub(crate) const OUT_DIR: &str = "out";
@@ -72,8 +73,12 @@ impl Workspace {
     }
 
     /// The content of [`Self::pins_file`], which may not be saved yet.
-    pub(super) fn pins_text(&self) -> String {
-        fs::read_to_string(self.pins_file()).unwrap_or_else(|_| default_pins().to_owned())
+    pub(super) fn pins_text(&self) -> Result<String, Vec<Problem>> {
+        let file = self.pins_file();
+        if !file.exists() {
+            return Ok(default_pins().to_owned());
+        }
+        read_text(&file, &file.display().to_string()).map_err(|problem| vec![problem])
     }
 
     /// The command that runs these saved files.

@@ -1,22 +1,20 @@
 //! The reasons why the options that describe messages are refused, and their wording.
 
-use std::io;
 use std::path::{Path, PathBuf};
 
+use super::MAX_MESSAGE_BYTES;
 use super::export::Format;
 use super::export::error::ExportError;
 use super::export::event_id::MissingId;
-use super::{MAX_FILE_BYTES, MAX_MESSAGE_BYTES};
 use crate::brokers::schemas::{Misfit, SchemaError};
+use crate::user_file::ReadProblem;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum MessageError {
     #[error("{option} `{}`: {problem}", .file.display())]
     InFile { option: &'static str, file: PathBuf, problem: Box<MessageError> },
     #[error("cannot read it: {0}")]
-    Unreadable(io::Error),
-    #[error("it exceeds {} MiB: export fewer messages", MAX_FILE_BYTES >> 20)]
-    FileTooLarge,
+    Unreadable(ReadProblem),
     #[error("{}", .problem.describe(.option))]
     InvalidExport { option: &'static str, problem: ExportError },
     #[error("message {number} exceeds {} bytes: remove it", MAX_MESSAGE_BYTES)]

@@ -9,8 +9,6 @@ mod spelling;
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::Read as _;
 use std::path::Path;
 
 use base64::Engine as _;
@@ -25,9 +23,9 @@ use crate::names::BrokerKind;
 use crate::suite::program::{RawHeader, SampleMessage};
 use crate::suite::program_placeholders::{Kind, misplaced};
 use crate::suite::template::{self, has_event_id};
+use crate::user_file::{self, FileKind};
 use crate::wire::EVENT_ID_HEADER;
 
-const MAX_FILE_BYTES: u64 = 64 << 20;
 /// With its framing, a message must fit Kafka's default limit of 1 MB.
 const MAX_MESSAGE_BYTES: usize = 900_000;
 
@@ -158,9 +156,11 @@ impl MessageOptions<'_> {
         forced: Option<Format>,
         notes: &mut Vec<String>,
     ) -> Result<(Format, Vec<Message>), MessageError> {
-        let Export { format, mut messages, is_transcoded } =
-            export::read(&read_file(file)?, forced)
-                .map_err(|problem| MessageError::InvalidExport { option, problem })?;
+        // `kcat -J` output can have binary data, so the format decides how the bytes are decoded.
+        let bytes = user_file::read_bytes(file, FileKind::SAMPLES)
+            .map_err(|error| MessageError::Unreadable(error.problem))?;
+        let Export { format, mut messages, is_transcoded } = export::read(&bytes, forced)
+            .map_err(|problem| MessageError::InvalidExport { option, problem })?;
         self.assign_topics(&mut messages, format, notes)?;
         self.annotate_decimals(option, &mut messages, notes)?;
         self.decode_values(&mut messages, format)?;
@@ -336,17 +336,6 @@ fn escape_placeholders(messages: &mut [Message]) {
     for text in texts_mut(messages) {
         *text = template::escape(text);
     }
-}
-
-fn read_file(path: &Path) -> Result<Vec<u8>, MessageError> {
-    let mut bytes = Vec::new();
-    File::open(path)
-        .and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes))
-        .map_err(MessageError::Unreadable)?;
-    if bytes.len() as u64 > MAX_FILE_BYTES {
-        return Err(MessageError::FileTooLarge);
-    }
-    Ok(bytes)
 }
 
 fn size(message: &Message) -> usize {

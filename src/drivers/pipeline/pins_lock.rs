@@ -17,6 +17,7 @@ use crate::env::checkout::embedded;
 use crate::plan::{Plan, ServerKey};
 use crate::run::servers::{NO_ADDRESSES, server_spec};
 use crate::suite::parse::parse_document;
+use crate::user_file::{self, FileKind};
 use crate::workers::build::lock_files_hash;
 use crate::workers::releases::WorkerBuildError;
 use crate::workers::resolve::resolve_client_version;
@@ -64,7 +65,8 @@ pub struct WorkerLock {
 impl Lock {
     pub fn read(path: &Path) -> Result<Self, String> {
         let error = |reason: String| format!("{}: {reason}; {}", path.display(), relock_hint(path));
-        let text = fs::read_to_string(path).map_err(|e| error(e.to_string()))?;
+        let text =
+            user_file::read_text(path, FileKind::LOCK).map_err(|e| error(e.problem.to_string()))?;
         let lock: Self = parse_document(&text).map_err(error)?;
         match lock.version {
             VERSION => Ok(lock),

@@ -26,7 +26,7 @@ use crate::plan::{self, Plan, Request, Unit};
 use crate::suite::client_libraries::ClientLibraries;
 use crate::suite::manifest::WorkerManifest;
 use crate::suite::problem::fail_on_errors;
-use crate::suite::{self, LoadedFiles, Problem};
+use crate::suite::{self, LoadedFiles, Problem, read_text};
 
 /// Applies if the request has neither a profile nor a filter.
 const DEFAULT_PROFILE: &str = "quick";
@@ -111,10 +111,10 @@ fn add_libraries<P: AsRef<Path>>(libraries: &mut ClientLibraries, paths: &[P], w
         }
     }
     // Exported suites name the libraries of every built-in worker.
-    let parsed: Vec<Vec<u8>> = nearby.iter().filter_map(|path| std::fs::read(path).ok()).collect();
+    let parsed: Vec<String> = nearby.iter().filter_map(|path| read_text(path, "").ok()).collect();
     let built_in = checkout::root().map(|root| manifest_paths(&root.join(WORKERS_DIR)));
     for path in built_in.unwrap_or_default() {
-        if std::fs::read(&path).is_ok_and(|bytes| !parsed.contains(&bytes))
+        if read_text(&path, "").is_ok_and(|text| !parsed.contains(&text))
             && let Ok(manifest) = load_manifest(&path)
         {
             libraries.add_fallback_manifest(manifest);

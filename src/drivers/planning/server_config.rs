@@ -8,12 +8,11 @@ use crate::plan::{Plan, Request};
 use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
 use crate::suite::{LoadedFiles, Problem};
+use crate::user_file::{self, FileKind};
 
 /// Each file is one of the `overrides` of a `Request`, with this prefix.
 /// Only this file knows that.
 const PREFIX: &str = "ackproof:server-config=";
-/// Upstream's largest file has about 100 KB.
-const MAX_BYTES: u64 = 4 << 20;
 
 pub(crate) fn to_override(file: &str) -> String {
     format!("{PREFIX}{file}")
@@ -51,8 +50,9 @@ pub(super) fn take(
         let problem = |text: String| {
             vec![Problem::in_file(Rule::BadOption, &name, ProblemDetails::new(text))]
         };
-        let text = read(&path)
-            .map_err(|error| problem(format!("cannot read the server configuration: {error}")))?;
+        let text = user_file::read_text(&path, FileKind::SERVER_CONFIG).map_err(|error| {
+            problem(format!("cannot read the server configuration: {}", error.problem))
+        })?;
         let config =
             ServerConfig::parse(&name, &text).map_err(|error| problem(error.to_string()))?;
         if configs.iter().filter(|other| other.broker == config.broker).count() == 2 {
@@ -65,14 +65,6 @@ pub(super) fn take(
         configs.push(config);
     }
     Ok(configs)
-}
-
-/// Servers read such a file as Latin-1. No setting that is applied has other letters than ASCII.
-fn read(path: &Path) -> std::io::Result<String> {
-    if path.metadata()?.len() > MAX_BYTES {
-        return Err(std::io::ErrorKind::FileTooLarge.into());
-    }
-    Ok(String::from_utf8_lossy(&std::fs::read(path)?).into_owned())
 }
 
 pub(super) fn apply(plan: Plan, configs: &[ServerConfig], loaded: &LoadedFiles) -> Plan {

@@ -56,7 +56,7 @@ use crate::plan::{Cell, Plan, Unit};
 use crate::reports::service::comparison::needs_both_versions;
 use crate::run::execute::Shortcuts;
 use crate::run::subjects::service::{compose, start_times};
-use crate::suite::Problem;
+use crate::suite::{Problem, read_text};
 
 #[derive(Debug, Clone)]
 pub(crate) struct ServiceTest {
@@ -172,7 +172,7 @@ impl ServiceTest {
         let typical = Scenarios { service: &service, behaviour: &Behaviour::typical(&service) };
         let entries = Selection::default().apply(typical.candidates());
         let suite = yaml::suite_with_merges("try", &saved_scenarios(&entries));
-        let saved_pins = std::fs::read_to_string(dir.join("pins.yaml")).unwrap_or_default();
+        let saved_pins = read_text(&dir.join("pins.yaml"), "").unwrap_or_default();
         sha256_of(format!("{suite}\n{samples}\n{saved_pins}\n{}", pins.join(",")).as_bytes())
     }
 
@@ -320,7 +320,7 @@ impl ServiceTest {
     ) -> Result<RunnablePlan, PlanError> {
         let suite = yaml::suite_with_merges("try", scenarios);
         let pins_name = workspace.pins_file().display().to_string();
-        let pins = workspace.pins_text();
+        let pins = workspace.pins_text().map_err(first_error)?;
         let paths = self.service.upgrade.as_ref().map(ServerUpgrade::paths_file);
         let mut files = vec![("try.yaml", suite.as_str()), (&pins_name, &pins)];
         files.extend(paths.as_deref().map(|text| (PATHS_FILE, text)));
@@ -334,11 +334,12 @@ fn on_cluster(
     workspace: &Workspace,
     planned: Result<RunnablePlan, Vec<Problem>>,
 ) -> Result<RunnablePlan, PlanError> {
-    let runnable = planned.map_err(|problems| {
-        let error = problems.iter().find(|problem| problem.is_error());
-        PlanError::Setup(error.map(|problem| problem.rendered.to_string()).unwrap_or_default())
-    })?;
-    workspace.apply_cluster(runnable).map_err(PlanError::setup)
+    workspace.apply_cluster(planned.map_err(first_error)?).map_err(PlanError::setup)
+}
+
+fn first_error(problems: Vec<Problem>) -> PlanError {
+    let error = problems.into_iter().find(Problem::is_error);
+    PlanError::Setup(error.map(|problem| problem.rendered.to_string()).unwrap_or_default())
 }
 
 /// The saved suite also has the scenarios that `--only`, `--skip` and `--shard` leave out.

@@ -66,7 +66,7 @@ impl ServiceTest {
     }
 
     fn saved_pin(&self, server: ServerKind) -> Option<String> {
-        let loaded = suite::load_texts(&[("pins.yaml", &self.workspace.pins_text())]);
+        let loaded = suite::load_texts(&[("pins.yaml", &self.workspace.pins_text().ok()?)]);
         let sets = &loaded.pins.first()?.file.sets;
         let set = sets.get(DEFAULT_SET).or_else(|| sets.values().next())?;
         Some(set.get(&server)?.value.clone())

@@ -9,8 +9,6 @@ mod tests;
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::fs::File;
-use std::io::{self, Read};
 use std::path::Path;
 
 use self::redaction::KeyFilter;
@@ -22,8 +20,7 @@ use crate::suite::ignored_options;
 use crate::suite::manifest::ClientManifest;
 use crate::suite::options::{AllowedValues, ClientOptions};
 use crate::suite::vary::Order;
-
-const MAX_FILE_BYTES: u64 = 1 << 20;
+use crate::user_file::{self, FileKind, ReadProblem};
 
 // These lists have folded names. They cover the connection, the identity of a client, classes of
 // the application, and the start position, because a script must read all that it sends.
@@ -40,9 +37,7 @@ const IGNORED_NAMES: &str = "groupid groupinstanceid clientid clientrack transac
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ConfigError {
     #[error("cannot read the file: {0}")]
-    Unreadable(#[from] io::Error),
-    #[error("the file is larger than 1 MiB: keep only the client options")]
-    TooLarge,
+    Unreadable(#[from] ReadProblem),
     #[error(
         "invalid syntax{}: write `name=value` lines, or one mapping in a .yaml file",
         describe_line(*.line)
@@ -213,12 +208,8 @@ impl ClientConfig {
 }
 
 fn read_entries(path: &Path) -> Result<Vec<Entry>, ConfigError> {
-    let mut bytes = Vec::new();
-    File::open(path)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > MAX_FILE_BYTES {
-        return Err(ConfigError::TooLarge);
-    }
-    let text = syntax::decode(&bytes);
+    let text =
+        user_file::read_text(path, FileKind::CLIENT_CONFIG).map_err(|error| error.problem)?;
     match path.extension().unwrap_or_default().to_ascii_lowercase().to_str() {
         Some("yaml" | "yml" | "json") => syntax::yaml(&text),
         _ => {

@@ -1,7 +1,6 @@
 //! Finds the worker and the versions that a search tests, and reports mistakes in them before
 //! anything runs.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::client_config::ClientConfig;
@@ -9,7 +8,7 @@ use super::space::Space;
 use super::target::{Side, Target};
 use super::{VaryRequest, case, generate};
 use crate::drivers::generated::scenario::Scenario;
-use crate::drivers::generated::{self, Workspace, yaml};
+use crate::drivers::generated::{Workspace, yaml};
 use crate::drivers::planning::generated::Planner;
 use crate::drivers::planning::pin::{self, broker_named};
 use crate::drivers::planning::worker_dirs::WorkerManifests;
@@ -92,9 +91,9 @@ pub(super) fn resolve(
 
     // Planning one scenario checks the pins, and gives the versions that they select.
     let sample = sample_suite(&space);
-    let pins_file = fs::read_to_string(workspace.pins_file());
-    let pins_file = pins_file.as_deref().unwrap_or(generated::default_pins());
-    let loaded = suite::load_texts(&[("chaos.yaml", sample.as_str()), ("pins.yaml", pins_file)]);
+    let pins_text = workspace.pins_text()?;
+    let loaded =
+        suite::load_texts(&[("chaos.yaml", sample.as_str()), ("pins.yaml", pins_text.as_str())]);
     let subject_plan = planning::plan_loaded(&loaded, dir, workspace.request())?;
     let subject = side(subject_plan, &loaded, dir, workspace.request())?;
     let mut reference = None;

@@ -57,7 +57,7 @@ pub(super) fn split(
     first_line: usize,
 ) -> Result<Vec<Statement>, UnsupportedCommand> {
     let mut statements = Vec::new();
-    let mut rest = text.trim_start_matches('\u{feff}');
+    let mut rest = text;
     let mut line = first_line;
     while let Some((token, lexeme)) = next_token(rest) {
         let mut length = token.len();

@@ -44,7 +44,7 @@ pub(crate) enum ConfigError {
 
 impl ServerConfig {
     pub(crate) fn parse(file: &str, text: &str) -> Result<Self, ConfigError> {
-        let entries = properties::parse(text.trim_start_matches('\u{feff}'))?;
+        let entries = properties::parse(text)?;
         let broker = reasons::broker_of(&entries).ok_or(ConfigError::NoSetting)?;
         // The last value of a key wins, and an empty one leaves the default.
         let mut by_key = BTreeMap::from_iter(entries.iter().map(|entry| (&entry.key, entry)));

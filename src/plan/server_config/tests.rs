@@ -18,7 +18,7 @@ fn applied(text: &str) -> String {
 fn every_spelling_of_a_properties_file_gives_the_same_settings() {
     for text in [
         "log.cleanup.policy=compact,delete\nunclean.leader.election.enable=true",
-        "\u{feff}# A comment\r\n  log.cleanup.policy : compact, \\\r\n  delete \r\n\
+        "# A comment\r\n  log.cleanup.policy : compact, \\\r\n  delete \r\n\
          unclean.leader.election.enable TRUE\r\nlog.retention.ms=\r\n",
         "unclean.leader.election.enable=false\nunclean.leader.election.enable=true\n\
          log.cleanup.policy=compact,delete",

@@ -2,6 +2,7 @@
 //! messages, topics and tables. Also fills the placeholders of commands and topics.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -15,6 +16,7 @@ use super::id_location::IdLocation;
 use super::pipeline::Subscription;
 pub use super::template::EVENT_ID_PLACEHOLDERS;
 use crate::suite::schema::Scalar;
+use crate::user_file::{self, FileKind};
 
 /// An unmodified (black-box) consumer, producer, redriver or outbox relay. It does not use the
 /// worker protocol; the runner observes it externally.
@@ -310,9 +312,10 @@ pub(crate) struct SamplesFileError {
 /// Reads a program's `samples_file`.
 pub(crate) fn read_samples_file(file: &str) -> Result<Vec<SampleMessage>, SamplesFileError> {
     let invalid = |problem: String| SamplesFileError { file: file.to_owned(), problem };
-    let bytes = std::fs::read(file).map_err(|error| invalid(error.to_string()))?;
+    let text = user_file::read_text(Path::new(file), FileKind::SAVED_SAMPLES)
+        .map_err(|error| invalid(error.problem.to_string()))?;
     let samples: Vec<SampleMessage> =
-        serde_json::from_slice(&bytes).map_err(|error| invalid(error.to_string()))?;
+        serde_json::from_str(&text).map_err(|error| invalid(error.to_string()))?;
     match samples_error(&samples) {
         Some(problem) => Err(invalid(problem)),
         None => Ok(samples),

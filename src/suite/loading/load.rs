@@ -1,7 +1,7 @@
 //! Reads the YAML files under the given paths, and parses each document according to its `kind`.
 //! A problem in one file does not stop the others from being read.
 
-use std::io::{ErrorKind, Read as _};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use rayon::prelude::*;
@@ -11,7 +11,6 @@ use super::discover::{self, FoundPath, Search, canonical_path, nearest_pins};
 use super::documents::{self, MAX_PADDING};
 use super::option_values::respell_options;
 use super::service_file;
-use crate::names::encoding::decode;
 use crate::suite::expand::{
     self, ExpandedSuite, FileLocation, IncludeCache, MappedText, RawDocument,
 };
@@ -20,9 +19,7 @@ use crate::suite::problem::{Problem, ProblemDetails, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::source::{SourceFile, YamlPath};
 use crate::suite::{FragmentsText, LoadedFiles, ParsedFile, parse};
-
-/// Suites are written by hand, so a larger file was probably passed by mistake.
-const MAX_FILE_BYTES: u64 = 1024 * 1024;
+use crate::user_file::{self, FileKind, ReadProblem};
 
 pub(super) const KINDS: &[&str] =
     &["suite", "fragments", "pins", "profile", "deviations", "worker"];
@@ -301,27 +298,15 @@ pub(crate) fn load_source(path: &Path, relative: &str) -> Result<SourceFile, Vec
 
 /// Reads and decodes a file. A problem refers to it as `name`.
 pub(crate) fn read_text(path: &Path, name: &str) -> Result<String, Problem> {
-    let metadata = std::fs::metadata(path).map_err(|error| unreadable(path, &error))?;
-    if metadata.len() > MAX_FILE_BYTES {
-        let message = format!("file is too large: {} bytes", metadata.len());
-        return Err(too_large(name, message));
-    }
-    if !metadata.is_file() {
-        // A pipe waits for a writer, and a device may never end.
-        let details = ProblemDetails::new("not a regular file")
-            .help("pass a regular YAML file or a directory".to_owned());
-        return Err(Problem::in_file(Rule::UnreadableFile, name, details));
-    }
-    let mut bytes = Vec::new();
-    // The size can be wrong: kernel files report none, and others grow while they are read.
-    std::fs::File::open(path)
-        .and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes))
-        .map_err(|error| unreadable(path, &error))?;
-    if bytes.len() as u64 > MAX_FILE_BYTES {
-        return Err(too_large(name, "file is too large".to_owned()));
-    }
-    decode(&bytes)
-        .map_err(|message| Problem::in_file(Rule::NotUtf8, name, ProblemDetails::new(message)))
+    user_file::read_text(path, FileKind::YAML).map_err(|error| {
+        let rule = match &error.problem {
+            ReadProblem::Io(cause) => return unreadable(path, cause),
+            ReadProblem::TooLarge(_) => Rule::TooLarge,
+            ReadProblem::Undecodable(_) => Rule::NotUtf8,
+            _ => Rule::UnreadableFile,
+        };
+        Problem::in_file(rule, name, ProblemDetails::new(error.problem.to_string()))
+    })
 }
 
 pub(super) fn unreadable(path: &Path, error: &std::io::Error) -> Problem {
@@ -334,11 +319,6 @@ pub(super) fn unreadable(path: &Path, error: &std::io::Error) -> Problem {
         _ => ProblemDetails::new(format!("read failed: {error}")),
     };
     Problem::in_file(Rule::UnreadableFile, &display_path(path), details)
-}
-
-fn too_large(name: &str, message: String) -> Problem {
-    let help = format!("split the file: the limit is {MAX_FILE_BYTES} bytes");
-    Problem::in_file(Rule::TooLarge, name, ProblemDetails::new(message).help(help))
 }
 
 pub(super) fn display_path(path: &Path) -> String {

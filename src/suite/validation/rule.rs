@@ -53,7 +53,7 @@ rules! {
         "add a *.yaml file with a `kind:` key"
     TooLarge "too-large" "a file exceeds the size, nesting or alias limit"
         "split the file, and use fewer aliases"
-    NotUtf8 "not-utf8" "a file is not valid UTF-8, UTF-16 or Windows-1252 text"
+    NotUtf8 "not-utf8" "a file is binary, or invalid in its encoding"
         "save the file as UTF-8"
     BadSyntax "bad-syntax" "a file is not valid YAML"
         "check the indentation, quotes and brackets on this line and the preceding lines"

@@ -1,5 +1,5 @@
-//! Tests that every command that reads a saved run refuses oversized files, pipes and devices with
-//! a message, and within a memory limit.
+//! Tests that every command that reads a saved run or a user's file refuses oversized files, pipes
+//! and devices with a message, and within a memory limit.
 
 use std::fs::{self, File};
 use std::os::unix::fs::symlink;
@@ -168,6 +168,28 @@ fn a_pipe_or_a_link_to_a_device_is_not_opened() {
             fs::remove_file(dir.path().join(name)).unwrap();
             replace(&dir.path().join(name));
             assert_refused(&dir, line, code, "not a regular file");
+        }
+    }
+}
+
+#[test]
+fn no_option_reads_a_huge_file_a_named_pipe_or_a_device() {
+    let files = tempfile::tempdir().unwrap();
+    let [huge, pipe, device] = ["huge", "pipe", "device"].map(|name| files.path().join(name));
+    extend_sparsely(&huge, GIB);
+    mkfifo(&pipe, Mode::S_IRWXU).unwrap();
+    symlink("/dev/zero", &device).unwrap();
+    let not_regular = "save its content to a file";
+    for (file, message) in [(huge, "is larger than"), (pipe, not_regular), (device, not_regular)] {
+        for line in [
+            "plan --cluster FILE",
+            "plan suites --server-config FILE",
+            "report conformance DIR --implementation FILE",
+            "try --file FILE --list",
+            "try --no-file --broker kafka --dir OUT --list --message {event} --schema FILE -- sh",
+            "try --no-file --broker kafka --dir OUT --list --samples FILE -- sh",
+        ] {
+            assert_refused(&files, &line.replace("FILE", file.to_str().unwrap()), 2, message);
         }
     }
 }

@@ -4,6 +4,7 @@
 pub const LAYERS: &[&str] = &[
     "manual",
     "erased",
+    "user_file",
     "names",
     "wait",
     "wire",

@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use super::files::MAX_FILE_BYTES;
 use super::mismatch::{MAX_DEPTH, Mismatch};
+use crate::user_file::ReadProblem;
 
 const FOLDER_ADVICE: &str = "pass its folder as a further message schema";
 const BUILD_ADVICE: &str = "pass a descriptor set, from `buf build -o set.binpb` or \
@@ -41,12 +41,8 @@ pub(crate) enum LoadError {
     )]
     SecondSchema,
     #[error("cannot read it: {0}")]
-    Unreadable(#[from] std::io::Error),
-    #[error("it is not a regular file")]
-    NotRegular,
-    #[error("it exceeds {} MiB", MAX_FILE_BYTES >> 20)]
-    TooLarge,
-    /// From the text decoder or the YAML parser.
+    Unreadable(#[from] ReadProblem),
+    /// From the YAML parser.
     #[error("{0}")]
     Syntax(String),
     #[error("{0}: {1}")]

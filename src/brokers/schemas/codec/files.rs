@@ -1,12 +1,9 @@
 //! Reads schema files, and describes them for a registry.
 
-use std::fs;
 use std::path::Path;
 
 use super::error::LoadError;
-use crate::names::encoding::decode;
-
-pub(super) const MAX_FILE_BYTES: u64 = 16 << 20;
+use crate::user_file::{self, FileKind};
 
 #[derive(Debug)]
 pub(crate) struct SchemaFile {
@@ -19,18 +16,12 @@ pub(crate) struct SchemaFile {
 }
 
 pub(super) fn read_bytes(file: &Path) -> Result<Vec<u8>, LoadError> {
-    let metadata = fs::metadata(file)?;
-    if !metadata.is_file() {
-        return Err(LoadError::NotRegular);
-    }
-    if metadata.len() > MAX_FILE_BYTES {
-        return Err(LoadError::TooLarge);
-    }
-    Ok(fs::read(file)?)
+    user_file::read_bytes(file, FileKind::MESSAGE_SCHEMA).map_err(|error| error.problem.into())
 }
 
 pub(super) fn read_text(file: &Path) -> Result<String, LoadError> {
-    let text = decode(&read_bytes(file)?).map_err(LoadError::Syntax)?;
+    let text =
+        user_file::read_text(file, FileKind::MESSAGE_SCHEMA).map_err(|error| error.problem)?;
     // Only LF ends a comment in a `.proto` file.
     Ok(if text.contains('\n') { text } else { text.replace('\r', "\n") })
 }

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use crate::containers::compose::mounts::file_mounts;
 use crate::containers::compose::project::{Project, Service, Volume};
 use crate::process::container::upload::{Content, Entry};
+use crate::user_file::{self, FileKind};
 
 const INIT_FOLDER: &str = "/docker-entrypoint-initdb.d";
 const DEFAULT_DATA_FOLDER: &str = "/var/lib/postgresql/data";
@@ -34,9 +35,12 @@ pub(super) enum Source {
 }
 
 impl Source {
+    /// A BOM is kept, because the container takes it for a part of the password.
     pub(super) fn text(&self) -> Option<String> {
         match self {
-            Self::Host(path) => std::fs::read_to_string(path).ok(),
+            Self::Host(path) => {
+                String::from_utf8(user_file::read_bytes(path, FileKind::PROJECT_FILE).ok()?).ok()
+            }
             Self::Inline(text) => Some(text.clone()),
         }
     }

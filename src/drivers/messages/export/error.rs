@@ -2,10 +2,11 @@
 
 use super::MAX_MESSAGES;
 use super::envelope::OWN_FIELDS;
+use crate::user_file::DecodeError;
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum ExportError {
-    Encoding(String),
+    Encoding(DecodeError),
     Empty,
     TooManyMessages,
     CarriageReturns,

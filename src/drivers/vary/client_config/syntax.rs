@@ -1,4 +1,4 @@
-//! Decodes a file of client options, and reads the keys and values of nested YAML.
+//! Reads the keys and values of client options in nested YAML.
 
 use serde_json::Value;
 
@@ -6,16 +6,6 @@ use super::ConfigError;
 use crate::evidence::secrets::is_secret_name;
 use crate::names::properties::{BLANKS, Entry};
 use crate::suite::vary::parse_settings;
-
-/// UTF-8, or what a byte order mark says. Otherwise Latin-1, in which Java writes properties.
-pub(super) fn decode(bytes: &[u8]) -> String {
-    let (text, _, has_errors) = encoding_rs::UTF_8.decode(bytes);
-    if has_errors {
-        encoding_rs::WINDOWS_1252.decode(bytes).0.into_owned()
-    } else {
-        text.into_owned()
-    }
-}
 
 /// Nested keys are joined with dots, and the items of a list with commas.
 pub(super) fn yaml(text: &str) -> Result<Vec<Entry>, ConfigError> {

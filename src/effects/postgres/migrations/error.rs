@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use super::escape_controls;
 use super::warning::MIGRATE_ADVICE;
 use crate::effects::postgres::sql_script::UnsupportedCommand;
+use crate::user_file::ReadProblem;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SchemaError {
@@ -25,6 +26,8 @@ pub(crate) enum Problem {
     InFile { path: String, problem: Box<Problem> },
     #[error(transparent)]
     Io(#[from] std::io::Error),
+    #[error(transparent)]
+    Unreadable(#[from] ReadProblem),
     #[error("cannot decompress it: {0}")]
     Decompression(std::io::Error),
     #[error(
@@ -42,8 +45,6 @@ pub(crate) enum Problem {
     UnsupportedContainer(&'static str),
     #[error("its encoding is {0}; dump it with `pg_dump --encoding UTF8`")]
     ForeignEncoding(String),
-    #[error("{0}")]
-    Undecodable(String),
 
     // Migrations that are not SQL
     #[error("the folder has no .sql files")]

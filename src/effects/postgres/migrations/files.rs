@@ -5,12 +5,11 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use super::{Problem, pattern};
-use crate::names::encoding::decode;
+use crate::user_file::{self, FileKind, ReadProblem};
 
 const MAX_FOLDER_DEPTH: usize = 8;
-/// For all SQL files together, after decompression. Each unit keeps them in memory.
-const MAX_MIB: usize = 256;
-const MAX_BYTES: usize = MAX_MIB << 20;
+/// For all SQL files together, after decompression.
+const MAX_BYTES: usize = FileKind::SQL.max_bytes as usize;
 /// Enough to get past a licence comment.
 const HEAD_BYTES: u64 = 16 * 1024;
 const SQL_FILE: &str = r"(?i)\.sql(?:\.(?:gz|zst|lz4|xz|bz2))?$";
@@ -87,7 +86,10 @@ impl Folder {
     /// The start of a file, which is empty if the file cannot be read.
     pub(super) fn read_head(&self, path: &str) -> String {
         let mut head = Vec::new();
-        if let Ok(file) = File::open(self.root.join(path)) {
+        let path = self.root.join(path);
+        if path.is_file()
+            && let Ok(file) = File::open(path)
+        {
             let _ = file.take(HEAD_BYTES).read_to_end(&mut head);
         }
         String::from_utf8_lossy(&head).into_owned()
@@ -148,10 +150,12 @@ fn list_files(root: &Path, prefix: &str, paths: &mut Vec<String>) -> io::Result<
 }
 
 pub(super) fn read_text(path: &Path, max_bytes: usize) -> Result<String, Problem> {
-    let mut stored = Vec::new();
-    append(File::open(path)?, &mut stored, max_bytes)?;
+    let stored = user_file::read_bytes(path, FileKind::SQL).map_err(|error| error.problem)?;
     let decompressed = decompress(&stored, max_bytes).map_err(Problem::Decompression)?;
     let bytes = decompressed.as_deref().unwrap_or(&stored);
+    if bytes.len() > max_bytes {
+        return Err(ReadProblem::TooLarge(FileKind::SQL).into());
+    }
     if let Some(format) = archive_format(bytes) {
         return Err(match decompressed {
             Some(_) => Problem::CompressedArchive(format),
@@ -164,21 +168,15 @@ pub(super) fn read_text(path: &Path, max_bytes: usize) -> Result<String, Problem
     if let Some(encoding) = foreign_encoding(bytes) {
         return Err(Problem::ForeignEncoding(encoding));
     }
-    decode(bytes).map_err(Problem::Undecodable)
+    user_file::decode(bytes).map_err(|error| Problem::Unreadable(error.into()))
 }
 
 fn append(reader: impl Read, bytes: &mut Vec<u8>, max_bytes: usize) -> io::Result<()> {
     let room = max_bytes.saturating_sub(bytes.len());
-    reader.take(room as u64 + 1).read_to_end(bytes)?;
-    if bytes.len() > max_bytes {
-        return Err(io::Error::other(format!(
-            "the schema is larger than {MAX_MIB} MiB; leave out rows with `pg_dump --schema-only`"
-        )));
-    }
-    Ok(())
+    reader.take(room as u64 + 1).read_to_end(bytes).map(drop)
 }
 
-/// `None` if the bytes are not compressed.
+/// `None` if the bytes are not compressed. It stops one byte after `max_bytes`.
 fn decompress(mut stored: &[u8], max_bytes: usize) -> io::Result<Option<Vec<u8>>> {
     let mut bytes = Vec::new();
     if stored.starts_with(b"\x1f\x8b") {
@@ -187,7 +185,7 @@ fn decompress(mut stored: &[u8], max_bytes: usize) -> io::Result<Option<Vec<u8>>
         append(zstd::Decoder::new(stored)?, &mut bytes, max_bytes)?;
     } else if stored.starts_with(b"\x04\x22\x4d\x18") {
         // This decoder stops after one frame.
-        while !stored.is_empty() {
+        while !stored.is_empty() && bytes.len() <= max_bytes {
             append(lz4_flex::frame::FrameDecoder::new(&mut stored), &mut bytes, max_bytes)?;
         }
     } else {

@@ -17,6 +17,7 @@ use super::super::files::read_text;
 use super::super::json::without_comments;
 use super::roots::buf_roots;
 use super::{bundled, descriptor_set};
+use crate::user_file::ReadProblem;
 
 const MAX_FILES: usize = 1000;
 
@@ -33,7 +34,7 @@ impl FileResolver for Sources {
 /// Imports are looked up in the `folders`, in Buf's modules, in the file's folder and those above
 /// it, and among the bundled types.
 pub(crate) fn compile(file: &Path, folders: &[PathBuf]) -> Result<FileDescriptor, LoadError> {
-    let path = file.canonicalize()?;
+    let path = file.canonicalize().map_err(ReadProblem::Io)?;
     let declared = [folders.to_vec(), buf_roots(&path)?].concat();
     let mut roots: Vec<PathBuf> = declared.iter().flat_map(|root| root.canonicalize()).collect();
     roots.extend(path.ancestors().skip(1).map(Path::to_owned));
