@@ -1,12 +1,14 @@
 //! Stops, kills and starts an existing cluster with the commands of its cluster file.
 
+use std::fmt;
 use std::io::{Error, Result};
 use std::path::Path;
 use std::process::Stdio;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use serde::Deserialize;
+use serde::de::{self, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
 use tokio::process::Command;
 
 use super::ClusterSession;
@@ -20,9 +22,51 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Commands {
+    #[serde(deserialize_with = "deserialize_words")]
     stop: Vec<String>,
+    #[serde(deserialize_with = "deserialize_words")]
     kill: Vec<String>,
+    #[serde(deserialize_with = "deserialize_words")]
     start: Vec<String>,
+}
+
+fn deserialize_words<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> std::result::Result<Vec<String>, D::Error> {
+    deserializer.deserialize_any(WordsVisitor)
+}
+
+/// Reads a list of words, or splits one string as for the `command` of a service file.
+struct WordsVisitor;
+
+impl<'de> Visitor<'de> for WordsVisitor {
+    type Value = Vec<String>;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("a command, as one string or a list of words")
+    }
+
+    fn visit_str<E: de::Error>(self, line: &str) -> std::result::Result<Self::Value, E> {
+        shlex::split(line).ok_or_else(|| {
+            E::custom("the command has an unclosed quote; close it, or write a list of words")
+        })
+    }
+
+    /// `true` is also the program that does nothing.
+    fn visit_bool<E: de::Error>(self, program: bool) -> std::result::Result<Self::Value, E> {
+        Ok(vec![program.to_string()])
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(
+        self,
+        mut list: A,
+    ) -> std::result::Result<Self::Value, A::Error> {
+        let mut words = Vec::new();
+        while let Some(word) = list.next_element::<String>()? {
+            words.push(word);
+        }
+        Ok(words)
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
@@ -93,5 +137,27 @@ impl ClusterSession {
     /// Whether the last command has taken the server down.
     pub(crate) fn needs_start(&self) -> bool {
         self.needs_start.load(Ordering::SeqCst)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::suite::parse::parse_document_with_line;
+
+    fn parse(kill: &str) -> std::result::Result<Commands, String> {
+        parse_document_with_line(&format!("stop: true\nkill: {kill}\nstart: [up]\n"))
+    }
+
+    #[test]
+    fn a_string_gives_the_same_words_as_a_list() {
+        for kill in ["[signal, -9, my broker]", "signal -9 'my broker'"] {
+            let commands = parse(kill).expect("valid");
+            assert_eq!(commands.of(Step::Kill), ["signal", "-9", "my broker"]);
+            assert_eq!(commands.of(Step::Stop), ["true"]);
+        }
+        assert!(parse("''").expect("valid").has_empty_one());
+        let error = parse("signal 'my broker").expect_err("invalid");
+        assert!(error.contains("unclosed quote"), "{error}");
     }
 }

@@ -34,11 +34,11 @@ pub(crate) enum ClusterError {
     Version(String),
     #[error("`vendor` is empty; name the product, such as Apache Kafka")]
     NoVendor,
-    #[error("a list under `commands` is empty; give its program and arguments")]
+    #[error("an entry of `commands` is empty; give its program and arguments")]
     EmptyCommand,
     #[error(
         "the program of `commands.{0}` was not found; check PATH or its path from the cluster \
-         file, and separate its arguments with commas"
+         file, and separate the words of a list with commas"
     )]
     MissingProgram(String),
     #[error("invalid tenant `{0}`: use letters, digits and -_=:.")]
