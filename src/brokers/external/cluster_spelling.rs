@@ -78,7 +78,7 @@ fn canonical_value(key: &str, value: &str) -> Option<String> {
         "mechanism" => find_keyword(&MECHANISMS, value),
         "tls" | "auto.create.topics.enable" => notation::boolean(value),
         "version" => notation::strip_version_prefix(value).map(str::to_owned),
-        _ => None,
+        name => notation::duration(value, notation::unit_ms(name)),
     }
 }
 

@@ -88,6 +88,15 @@ fn a_yaml_file_overrides_its_properties() {
 }
 
 #[test]
+fn a_declared_setting_takes_a_duration() {
+    let text = "broker: kafka\nvendor: x\nversion: 4.3.1\nsettings:\n  \
+                group.min.session.timeout.ms: 6 s\n  keepAliveIntervalSeconds: '1 min'\n";
+    let settings = serde_json::to_value(ClusterFile::parse(text).unwrap().settings).unwrap();
+    assert_eq!(settings["group.min.session.timeout.ms"], 6000);
+    assert_eq!(settings["keepAliveIntervalSeconds"], 60);
+}
+
+#[test]
 fn a_yaml_error_quotes_no_password() {
     for entry in ["{password:example-Zq7x}", "password example-Zq7x: a"] {
         let text = format!("broker: kafka\nsasl:\n  {entry}\n");

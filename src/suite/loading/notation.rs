@@ -20,17 +20,34 @@ pub(super) fn without_digit_groups(text: &str) -> Option<String> {
     (is_leading_group && is_grouped).then(|| text.replace('_', ""))
 }
 
-/// Milliseconds per unit, for a key such as `deadline_s` or `session.timeout.ms`.
-pub(super) fn unit_ms(key: &str) -> Option<u64> {
-    match key.rsplit_once(['_', '.'])? {
-        (_, "ms") => Some(1),
-        (name, "s") if !name.ends_with("_per") => Some(1000),
+/// Milliseconds per unit, for a key such as `deadline_s`, `session.timeout.ms` or
+/// `keepAliveIntervalSeconds`.
+pub(crate) fn unit_ms(key: &str) -> Option<u64> {
+    let (name, unit) = split_last_word(key)?;
+    match unit {
+        "ms" | "Ms" | "Millis" => Some(1),
+        "s" if !name.ends_with("_per") => Some(1000),
+        "seconds" | "Seconds" => Some(1000),
+        "minutes" | "Minutes" => Some(60_000),
+        "hours" | "Hours" => Some(3_600_000),
         _ => None,
     }
 }
 
+/// Whether a broker's setting is a boolean, such as `unclean.leader.election.enable`.
+pub(crate) fn is_switch(key: &str) -> bool {
+    matches!(split_last_word(key), Some((_, "enable" | "enabled" | "Enable" | "Enabled")))
+}
+
+/// A word starts after `_` or `.`, or with a capital letter.
+fn split_last_word(key: &str) -> Option<(&str, &str)> {
+    let boundary = key.rfind(|c: char| c == '_' || c == '.' || c.is_ascii_uppercase())?;
+    let (name, word) = key.split_at(boundary);
+    Some((name, word.trim_start_matches(['_', '.'])))
+}
+
 /// A duration as a whole number of units.
-pub(super) fn duration(text: &str, unit_ms: Option<u64>) -> Option<String> {
+pub(crate) fn duration(text: &str, unit_ms: Option<u64>) -> Option<String> {
     let unit_ms = unit_ms?;
     let ms = text.parse::<DurationSpec>().ok()?.to_millis(None)?;
     ms.is_multiple_of(unit_ms).then(|| (ms / unit_ms).to_string())

@@ -11,7 +11,7 @@ use crate::suite::options::ClientOptions;
 use crate::suite::{LoadedFiles, options};
 
 /// Replaces each value that no known client accepts with an equivalent that one does. Also
-/// lowercases `true` and `false` in the settings of topologies and negative controls.
+/// converts the booleans and durations in the settings of topologies and negative controls.
 pub(crate) fn respell_options(loaded: &mut LoadedFiles) {
     let libraries = &loaded.libraries;
     for scenario in loaded.suites.iter_mut().flat_map(|suite| &mut suite.file.scenarios) {
@@ -34,11 +34,24 @@ pub(crate) fn respell_options(loaded: &mut LoadedFiles) {
         let controls = scenario.controls.iter_mut();
         let changes = controls.map(|control| &mut control.value.change.settings);
         let settings = changes.chain([&mut topology.server, &mut topology.settings]);
-        for value in settings.flat_map(BTreeMap::values_mut).flat_map(BTreeMap::values_mut) {
-            if value.eq_ignore_ascii_case("true") || value.eq_ignore_ascii_case("false") {
-                value.make_ascii_lowercase();
-            }
+        let groups = topology.destinations.values_mut().map(|destination| &mut destination.group);
+        for (name, value) in settings.flat_map(BTreeMap::values_mut).chain(groups).flatten() {
+            respell_setting(name, value);
         }
+    }
+}
+
+fn respell_setting(name: &str, value: &mut String) {
+    // For another setting, `on` or `no` can be a keyword.
+    let is_boolean =
+        notation::is_switch(name) || value.to_ascii_lowercase().parse::<bool>().is_ok();
+    let canonical = if is_boolean {
+        notation::boolean(value)
+    } else {
+        notation::duration(value, notation::unit_ms(name))
+    };
+    if let Some(canonical) = canonical {
+        *value = canonical;
     }
 }
 

@@ -39,6 +39,50 @@ fn other_spellings_give_the_same_plan() {
     }
 }
 
+/// A suite with one server, one topic and one group setting, on lines 7, 8 and 9.
+fn with_settings([server, topic, group]: [&str; 3]) -> Project {
+    Project::new(format!(
+        "kind: suite\nproperty: a\nscenarios:\n  - id: a\n    brokers: [kafka]\n    topology:
+      server: {{kafka: {{{server}}}}}
+      settings: {{kafka: {{{topic}}}}}
+      destinations: {{work: {{subscription: shared, group: {{{group}}}}}}}
+    faults: [{{kill: {{when: {{point: before_ack}}}}}}]\n"
+    ))
+}
+
+const SETTINGS: [&str; 3] =
+    ["offsets.retention.minutes: 30", "retention.ms: 3600000", "consumer.session.timeout.ms: 6000"];
+
+#[test]
+fn a_broker_setting_takes_a_duration() {
+    let durations = [
+        "offsets.retention.minutes: 0.5 h",
+        "retention.ms: 1 h",
+        "consumer.session.timeout.ms: 6s",
+    ];
+    let expected = with_settings(SETTINGS).plan(".");
+    assert!(expected.to_string().contains(r#""retention.ms":"3600000""#));
+    assert_eq!(with_settings(durations).plan("."), expected);
+}
+
+#[test]
+fn a_setting_that_the_broker_would_refuse_is_reported_with_its_line() {
+    for (index, setting) in [
+        (0, "offsets.retention.minutes: 90 s"),
+        (0, "auto.create.topics.enable: maybe"),
+        (1, "retention.ms: 7 days"),
+        (1, "retention.bytes: 10MB"),
+        (1, "cleanup.policy: compacted"),
+        (1, "min.insync.replicas: 0"),
+        (2, "consumer.session.timeout.ms: soon"),
+    ] {
+        let mut settings = SETTINGS;
+        settings[index] = setting;
+        let problem = with_settings(settings).only_problem();
+        assert_eq!((problem.rule, problem.line), (Rule::OptionValue, 7 + index), "{setting}");
+    }
+}
+
 #[test]
 fn encodings_and_document_markers_give_the_same_plan() {
     let plain = edited(FULL_SUITE, "title: A", "title: Café A");

@@ -1,11 +1,12 @@
 //! Validates a scenario's list lengths, workload, topology and limits. Every number has an upper
 //! bound, so that a typing error cannot start a run that takes days.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use super::settings::{self, Scope};
 use crate::names::BrokerKind;
 use crate::suite::handler::MAX_WORKLOAD_EVENTS;
 use crate::suite::rule::Rule;
@@ -175,21 +176,17 @@ fn validate_topology(validator: &mut Validator) {
     if let Some(count) = topology.dead_letter.as_ref().and_then(|dlq| dlq.partitions) {
         partitions.enforce(validator, &route.key("dead_letter").key("partitions"), count.into());
     }
-    validate_broker_settings(validator, &route.key("server"), &topology.server);
-    validate_broker_settings(validator, &route.key("settings"), &topology.settings);
-}
-
-pub(super) fn validate_broker_settings(
-    validator: &mut Validator,
-    route: &YamlPath,
-    settings: &BTreeMap<BrokerKind, BTreeMap<String, String>>,
-) {
-    for broker in settings.keys() {
-        if !validator.runs_on(*broker) {
-            let message =
-                format!("settings for {broker}, which is not in the scenario's `brokers`");
-            validator.report(Rule::OtherBroker, &route.key_itself(&broker.to_string()), message);
-        }
+    settings::validate_by_broker(validator, &route.key("server"), Scope::Server, &topology.server);
+    settings::validate_by_broker(
+        validator,
+        &route.key("settings"),
+        Scope::Unit,
+        &topology.settings,
+    );
+    for (name, destination) in &topology.destinations {
+        let route = route.key("destinations").key(name).key("group");
+        let group = &destination.group;
+        settings::validate_values(validator, &route, BrokerKind::Kafka, Scope::Unit, group);
     }
 }
 

@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 
 use super::options::{self, WorkerOptions};
-use super::{bounds, checks, events, frames, handler, outbox, program, stalls, workers};
+use super::settings::{self, Scope};
+use super::{checks, events, frames, handler, outbox, program, stalls, workers};
 use crate::checks::{CHECKS, CheckSpec};
 use crate::spec::frame::FrameSpec;
 use crate::spec::{EventRef, FaultSpec};
@@ -277,7 +278,7 @@ fn validate_topology_change(
     route: &YamlPath,
     change: &ControlOverrides,
 ) {
-    bounds::validate_broker_settings(validator, &route.key("settings"), &change.settings);
+    settings::validate_by_broker(validator, &route.key("settings"), Scope::Unit, &change.settings);
     for name in change.subscriptions.keys() {
         validator.require_destination(&route.key("subscriptions").key_itself(name), name);
     }

@@ -26,6 +26,7 @@ mod program;
 mod requests;
 mod schedule;
 mod script;
+mod settings;
 mod stalls;
 mod workers;
 
