@@ -47,7 +47,6 @@ fn parse_version(text: &str) -> Result<String, &'static str> {
     }
 }
 
-/// With as many replacements for inconclusive runs, the limit stays within that of `--repeat`.
 fn parse_max_runs(text: &str) -> Result<u32, &'static str> {
     let runs = text.parse::<u32>().ok().filter(|runs| (1..=500).contains(runs));
     runs.ok_or("expected an integer from 1 to 500")

@@ -13,7 +13,7 @@ use super::selection::Selection;
 use super::unit::{FixedParts, UnitTarget, build_unit};
 use super::{
     ControlRef, PLAN_VERSION, Plan, RepeatedRuns, UnitKind, baseline, chaos, optional_capabilities,
-    reference, script, server_features,
+    reference, script, server_features, size,
 };
 use crate::evidence::hashing::sha256_of;
 use crate::names::identity::{Suffix, TRY_PROPERTY, UnitId};
@@ -36,7 +36,7 @@ pub(super) fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan
     let (images, request) = (&images, &request);
     let selection = Selection::read(loaded, request)?;
     let scenarios = candidates::loaded_scenarios(loaded);
-    let mut candidates = candidates::all_candidates(&scenarios, request, &selection);
+    let mut candidates = candidates::all_candidates(&scenarios, request, &selection)?;
     // Pin sets that differ only in the database are the same to a script.
     candidates.retain(|candidate| {
         candidate.scenario.spec.workload.script.is_none()
@@ -44,6 +44,7 @@ pub(super) fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan
     });
     selection.check_candidates(&scenarios, &candidates, request)?;
     let (selected, left_out) = selection.select(candidates, request)?;
+    size::check_units(&selected)?;
 
     let plan = Plan {
         version: PLAN_VERSION,

@@ -9,6 +9,7 @@ use super::deviation::{self, ResolvedTarget};
 use super::request::{PinSet, Request, SubjectMode};
 use super::selection::Selection;
 use super::server_features::missing_feature;
+use super::size::{CellTotal, PlanTooLarge};
 use super::unit::{FixedParts, UnitTarget};
 use super::{Cell, ClientPin, KnownIssue};
 use crate::names::identity::{CellId, Suffix};
@@ -35,6 +36,7 @@ pub(super) struct LoadedScenario<'a> {
 }
 
 /// A cell that may be selected, with the inputs for its units.
+#[derive(Clone)]
 pub(super) struct Candidate<'a> {
     pub(super) scenario: &'a LoadedScenario<'a>,
     pub(super) client: CellClient<'a>,
@@ -52,6 +54,16 @@ pub(super) struct Candidate<'a> {
     pub(super) repetition_suffix: String,
     /// Has no units yet.
     pub(super) cell: Cell,
+}
+
+impl Candidate<'_> {
+    /// A copy of a first repetition.
+    fn repetition(&self, number: u32) -> Self {
+        let mut copy = self.clone();
+        copy.repetition_suffix = Suffix::Repetition(number).to_string();
+        copy.cell.id.push_str(&copy.repetition_suffix);
+        copy
+    }
 }
 
 /// Every scenario, in the order of the files.
@@ -81,16 +93,26 @@ pub(super) fn all_candidates<'a>(
     scenarios: &'a [LoadedScenario<'a>],
     request: &'a Request,
     selection: &Selection,
-) -> Vec<Candidate<'a>> {
-    let mut candidates = Vec::new();
+) -> Result<Vec<Candidate<'a>>, PlanTooLarge> {
+    let mut total = CellTotal::default();
+    let mut first_repetitions = Vec::new();
     for scenario in scenarios {
         for broker in &scenario.spec.brokers {
             for client in cell_clients(scenario.spec, *broker, request, selection) {
-                candidates.extend(client_candidates(scenario, *broker, client, request, selection));
+                let candidates =
+                    client_candidates(scenario, *broker, client, request, selection, &mut total)?;
+                first_repetitions.extend(candidates);
             }
         }
     }
-    candidates
+    let mut candidates = Vec::new();
+    for first in first_repetitions {
+        let repetitions = 2..=selection.repetitions_of(&first.cell);
+        let further = Vec::from_iter(repetitions.map(|number| first.repetition(number)));
+        candidates.push(first);
+        candidates.extend(further);
+    }
+    Ok(candidates)
 }
 
 /// The cells that the brokers without a client would have, with an empty client. They never run,
@@ -112,7 +134,7 @@ pub(super) fn cells_without_client<'a>(
                     checks: Vec::new(),
                     expectations: Vec::new(),
                 };
-                cells.push((scenario, cell_without_units(scenario, &resolved, None, "")));
+                cells.push((scenario, cell_without_units(scenario, &resolved, None)));
             }
         }
     }
@@ -138,13 +160,15 @@ fn cell_clients<'a>(
     clients
 }
 
+/// Lists only the first repetitions, but adds all of them to `total`.
 fn client_candidates<'a>(
     scenario: &'a LoadedScenario<'a>,
     broker: BrokerKind,
     client: CellClient<'a>,
     request: &'a Request,
     selection: &Selection,
-) -> Vec<Candidate<'a>> {
+    total: &mut CellTotal,
+) -> Result<Vec<Candidate<'a>>, PlanTooLarge> {
     let spec = scenario.spec;
     let roles: Vec<Role> = spec.workers.values().map(|worker| worker.value.role).collect();
     let producer = selection.client_sets.producer(request, broker, client.current.manifest, &roles);
@@ -176,23 +200,22 @@ fn client_candidates<'a>(
             }
         };
         for control in subject_controls {
-            for repetition in 1..=selection.repetitions {
-                let suffix = Suffix::Repetition(repetition).to_string();
-                candidates.push(Candidate {
-                    scenario,
-                    client,
-                    resolved: Rc::clone(resolved),
-                    control_target: Rc::clone(&targets[control_index]),
-                    problems: Rc::clone(&problems),
-                    control,
-                    unsupported_role,
-                    cell: cell_without_units(scenario, resolved, control, &suffix),
-                    repetition_suffix: suffix,
-                });
-            }
+            let cell = cell_without_units(scenario, resolved, control);
+            total.add(&cell, selection.repetitions_of(&cell))?;
+            candidates.push(Candidate {
+                scenario,
+                client,
+                resolved: Rc::clone(resolved),
+                control_target: Rc::clone(&targets[control_index]),
+                problems: Rc::clone(&problems),
+                control,
+                unsupported_role,
+                cell,
+                repetition_suffix: String::new(),
+            });
         }
     }
-    candidates
+    Ok(candidates)
 }
 
 pub(super) fn uses_old_client(spec: &Scenario) -> bool {
@@ -289,7 +312,6 @@ fn cell_without_units(
     scenario: &LoadedScenario<'_>,
     resolved: &ResolvedTarget,
     control: Option<&ControlSpec>,
-    repetition_suffix: &str,
 ) -> Cell {
     let spec = scenario.spec;
     let target = &resolved.target;
@@ -299,11 +321,11 @@ fn cell_without_units(
         variant = variant.with_overrides(&control.change);
         control_suffix = Suffix::Control(&control.id).to_string();
     }
-    let suffixes = control_suffix + repetition_suffix;
     let versions = target.cell_id_part();
     let dead_letter = variant.workers.values().find_map(|worker| worker.dead_letter.as_ref());
     Cell {
-        id: CellId { scenario: &scenario.id, target: &versions, variant: &suffixes }.to_string(),
+        id: CellId { scenario: &scenario.id, target: &versions, variant: &control_suffix }
+            .to_string(),
         scenario: scenario.id.clone(),
         title: spec.title.clone(),
         about: spec.about.trim().to_owned(),

@@ -145,6 +145,11 @@ impl Filter {
             || self.expressions.iter().any(|(_, expression)| expression.evaluate(is_true))
     }
 
+    /// Whether a pattern can select a repetition without the first one, as `id(*#2)` does.
+    pub(super) fn names_repetition(&self) -> bool {
+        self.expressions.iter().any(|(text, _)| text.contains('#'))
+    }
+
     /// Each predicate as a glob over ids. `None` if one tests anything else.
     pub(super) fn id_patterns(&self) -> Option<Vec<String>> {
         let mut patterns = Vec::new();

@@ -31,6 +31,7 @@ mod server_features;
 pub(crate) mod server_steps;
 pub(crate) mod shard;
 pub(crate) mod share_groups;
+mod size;
 pub(crate) mod trial;
 mod unit;
 mod unsent;

@@ -1,5 +1,5 @@
-//! Defines `Request`, the options of a plan, and parses its pins, profile, exclusions, repetitions
-//! and shard. An unknown name is an error that suggests the known ones.
+//! Defines `Request`, the options of a plan, and parses its pins, profile, exclusions and shard.
+//! An unknown name is an error that suggests the known ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
@@ -19,7 +19,6 @@ use crate::suite::{LoadedFiles, ParsedFile, scenario_id};
 const SERVERS: [ServerKind; 3] = [ServerKind::Kafka, ServerKind::Pulsar, ServerKind::Postgres];
 /// The built-in profile that includes every scenario.
 const ALL_PROFILE: &str = "all";
-const MAX_REPETITIONS: u32 = 1000;
 
 /// The options that select a plan's scenarios, versions and workers.
 #[derive(Debug, Clone)]
@@ -359,18 +358,6 @@ impl Exclusions {
 fn worker_names(manifest: &WorkerManifest) -> impl Iterator<Item = &str> {
     let toolchain = manifest.toolchain.iter().map(|toolchain| toolchain.name.as_str());
     [manifest.name.as_str(), &manifest.language].into_iter().chain(toolchain)
-}
-
-pub(super) fn read_repetitions(request: &Request, problems: &mut Vec<Problem>) -> u32 {
-    let requested = request.repeat.get();
-    if requested > MAX_REPETITIONS {
-        let text = requested.to_string();
-        let message = format!("--repeat exceeds the limit of {MAX_REPETITIONS} repetitions");
-        let help = "start several runs, each with a different --seed".to_owned();
-        let diagnostic = ProblemDetails::new(message).help(help);
-        problems.push(Problem::at(Rule::BadOption, "--repeat", &text, 0..text.len(), diagnostic));
-    }
-    requested.min(MAX_REPETITIONS)
 }
 
 pub(super) fn read_shard(request: &Request, problems: &mut Vec<Problem>) -> Option<Shard> {

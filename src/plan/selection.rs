@@ -27,7 +27,7 @@ pub(super) struct Selection {
     filter: Filter,
     exclusions: Exclusions,
     shard: Option<Shard>,
-    pub(super) repetitions: u32,
+    repetitions: u32,
 }
 
 impl Selection {
@@ -45,7 +45,7 @@ impl Selection {
             filter: Filter::parse(&request.filters, &mut problems),
             exclusions: Exclusions::read(request, &mut problems),
             shard: request::read_shard(request, &mut problems),
-            repetitions: request::read_repetitions(request, &mut problems),
+            repetitions: request.repeat.get(),
         };
         check_unique_clients(request, &mut problems);
         if problems.is_empty() { Ok(selection) } else { Err(problems) }
@@ -74,6 +74,13 @@ impl Selection {
                 .extend(first_selected.map(|(scenario, cell)| no_client(scenario, cell.broker)));
         }
         if problems.is_empty() { Ok(()) } else { Err(problems) }
+    }
+
+    /// How many repetitions of a cell can be selected, including this first one.
+    pub(super) fn repetitions_of(&self, first: &Cell) -> u32 {
+        let is_repeated =
+            self.repetitions > 1 && (self.selects(first) || self.filter.names_repetition());
+        if is_repeated { self.repetitions } else { 1 }
     }
 
     fn selects(&self, cell: &Cell) -> bool {

@@ -4,6 +4,7 @@
 use std::num::NonZeroU32;
 
 use super::*;
+use crate::suite::repeat::RepeatSpec;
 
 fn ids(plan: &Plan) -> Vec<String> {
     plan.cells.iter().map(|cell| cell.id.clone()).collect()
@@ -139,9 +140,24 @@ fn repetitions_have_separate_cells_and_subjects_but_share_controls() {
     let controls = plan(&Request { repeat, subjects, ..request() });
     assert_has_exactly_the_needed_units(&controls);
     assert!(controls.cells[1].id.ends_with("#2") && controls.cells[1].id.contains('~'));
-    let repeat = NonZeroU32::new(1001).unwrap();
-    let problems = try_plan(&Request { repeat, ..request() }).unwrap_err();
-    assert!(problems[0].message.contains("limit of 1000"), "{}", problems[0]);
+}
+
+#[test]
+fn only_the_total_size_of_a_plan_is_limited() {
+    let repeated = |count| Request { repeat: NonZeroU32::new(count).unwrap(), ..request() };
+    let one_cell = vec![format!("id({}*)", plan(&request()).cells[0].id)];
+    let long = plan(&Request { filters: one_cell, ..repeated(1001) });
+    assert!(long.cells[1000].id.ends_with("#1001"));
+
+    let problems = try_plan(&repeated(u32::MAX)).unwrap_err();
+    assert!(problems[0].message.contains("more than 1000000 cells"), "{}", problems[0]);
+
+    let mut loaded = fixture_suite("smallest");
+    let repeat = RepeatSpec { runs: 1000, at_least: 1000, seed: None };
+    loaded.suites[0].file.scenarios[0].value.repeat = Some(repeat);
+    let request = Request { repeat: NonZeroU32::new(1000).unwrap(), ..fixture_request() };
+    let problems = build(&loaded, &request).unwrap_err();
+    assert!(problems[0].message.ends_with("units, and the limit is 50000"), "{}", problems[0]);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 use std::os::unix::fs::symlink;
 
+use ackproof::cli::validate::validate;
 use ackproof::suite::rule::Rule;
 
 use super::project::{FULL_SUITE, PINS, Project, SHORT_SUITE, edited};
@@ -80,6 +81,29 @@ fn a_setting_that_the_broker_would_refuse_is_reported_with_its_line() {
         settings[index] = setting;
         let problem = with_settings(settings).only_problem();
         assert_eq!((problem.rule, problem.line), (Rule::OptionValue, 7 + index), "{setting}");
+    }
+}
+
+#[test]
+fn a_matrix_is_limited_by_the_size_of_its_document() {
+    let with_axes = |axes: &str| {
+        Project::new(format!(
+            "kind: suite\nproperty: a\nscenarios:\n  - id: a\n    brokers: [kafka]
+    matrix: {{{axes}}}
+    workload:
+      events: ${{a}}
+      keys: 1
+      payload_bytes: ${{b}}\n"
+        ))
+    };
+    let values = "[1, 2, 3, 4, 5, 6, 7, 8, 9]";
+    assert_eq!(with_axes(&format!("a: {values}, b: {values}")).cell_count(), 81);
+
+    let huge: String = ('a'..='l').map(|name| format!("{name}: {values}, ")).collect();
+    for last_axis in ["z: [1]", "z: []"] {
+        let project = with_axes(&format!("{huge}{last_axis}"));
+        let problems = validate(&[project.path("suite.yaml")]).problems;
+        assert!(problems.iter().any(|problem| problem.rule == Rule::TooManyCombinations));
     }
 }
 

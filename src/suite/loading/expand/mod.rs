@@ -126,10 +126,17 @@ pub(in crate::suite) fn expand_suite(
     let scenario_list = outline.root.get("scenarios");
     let scenarios = scenario_list.and_then(Node::items).unwrap_or_default();
     let mut used_names = BTreeSet::new();
+    let mut matrix_total = variables::MatrixTotal::default();
     let mut templates = Vec::new();
     for (index, node) in scenarios.iter().enumerate() {
-        let template =
-            variables::read_scenario(node, index, &file_variables, &mut used_names, &mut reporter);
+        let template = variables::read_scenario(
+            node,
+            index,
+            &file_variables,
+            &mut used_names,
+            &mut matrix_total,
+            &mut reporter,
+        );
         templates.push(template);
     }
     if reporter.rejections == 0 {

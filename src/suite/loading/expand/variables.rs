@@ -8,13 +8,12 @@ use granit_parser::ScalarStyle;
 
 use super::ambiguity::is_ambiguous_number;
 use super::outline::{Content, Node, is_name_char};
-use super::{Combination, Reporter};
+use super::{Combination, MAX_EXPANDED_BYTES, Reporter};
+use crate::suite::parse::MAX_NODES;
 use crate::suite::problem::suggest;
 use crate::suite::rule::Rule;
 use crate::suite::vocabulary::{SCENARIO_ID_HELP, is_id, is_scenario_id};
 
-/// Per scenario. Each combination runs as a separate scenario, with its own negative controls.
-const MAX_COMBINATIONS: usize = 64;
 const MAX_VALUE_CHARS: usize = 200;
 
 /// A variable, which has one value, or a matrix axis.
@@ -44,6 +43,33 @@ pub(super) struct ScenarioTemplate {
     pub(super) combinations: Vec<Combination>,
     pub(super) placeholders: Vec<Placeholder>,
     pub(super) matrix_key: Option<Range<usize>>,
+}
+
+/// The size of the copies that the matrices of one document generate.
+#[derive(Default)]
+pub(super) struct MatrixTotal {
+    nodes: usize,
+    bytes: usize,
+}
+
+impl MatrixTotal {
+    /// Adds the copies of a scenario, unless the document would then be too large.
+    fn try_add(&mut self, scenario: &Node, copies: usize) -> bool {
+        let nodes = self.nodes.saturating_add(copies.saturating_mul(count_nodes(scenario)));
+        let bytes = self.bytes.saturating_add(copies.saturating_mul(scenario.range.len()));
+        let fits = nodes <= MAX_NODES && bytes <= MAX_EXPANDED_BYTES;
+        if fits {
+            *self = Self { nodes, bytes };
+        }
+        fits
+    }
+}
+
+/// A lower bound, because aliases and defaults add more.
+fn count_nodes(node: &Node) -> usize {
+    let entries = node.entries().iter().flat_map(|(key, value)| [key, value]);
+    let children = entries.chain(node.items().unwrap_or_default());
+    1 + children.map(count_nodes).sum::<usize>()
 }
 
 /// Reads the `vars` of a file or a scenario.
@@ -163,6 +189,7 @@ pub(super) fn read_scenario<'v>(
     index: usize,
     file_variables: &'v [Variable],
     used_file_variables: &mut BTreeSet<&'v str>,
+    matrix_total: &mut MatrixTotal,
     reporter: &mut Reporter<'_>,
 ) -> ScenarioTemplate {
     let earlier_rejections = reporter.rejections;
@@ -201,16 +228,27 @@ pub(super) fn read_scenario<'v>(
         fixed_values.insert(variable.name.clone(), value.text.clone());
     }
     let matrix_key = node.entry("matrix").map(|(key, _)| key.range.clone());
-    let rows = cartesian_product(&axes).unwrap_or_else(|| {
-        let range = matrix_key.as_ref().unwrap_or(&node.range);
-        let message = format!("the matrix has more than {MAX_COMBINATIONS} combinations");
-        reporter.reject(Rule::TooManyCombinations, range, &message, Some("split the scenario"));
+    // The axes before an empty one are expanded too.
+    let copies = axes.iter().map(|axis| axis.values.len().max(1)).fold(1, usize::saturating_mul);
+    let rows = if copies == 1 || matrix_total.try_add(node, copies) {
+        cartesian_product(&axes)
+    } else {
+        reject_large_matrix(matrix_key.as_ref().unwrap_or(&node.range), copies, reporter);
         Vec::new()
-    });
+    };
     let combinations: Vec<Combination> =
         rows.into_iter().map(|row| combination(index, row, &fixed_values)).collect();
     reject_long_id(node, &combinations, reporter);
     ScenarioTemplate { range: node.range.clone(), combinations, placeholders, matrix_key }
+}
+
+fn reject_large_matrix(range: &Range<usize>, copies: usize, reporter: &mut Reporter<'_>) {
+    let message = format!("the document is too large with these {copies} combinations");
+    let help = format!(
+        "use fewer values, or several files: the limit is {MAX_NODES} YAML nodes and \
+         {MAX_EXPANDED_BYTES} bytes"
+    );
+    reporter.reject(Rule::TooManyCombinations, range, &message, Some(&help));
 }
 
 fn reject_shadowed_axes(locals: &[Variable], axes: &[Variable], reporter: &mut Reporter<'_>) {
@@ -249,13 +287,8 @@ pub(super) fn report_unused(
     }
 }
 
-/// Every choice of one value per axis, or `None` if there are too many. The last axis varies first.
-fn cartesian_product(axes: &[Variable]) -> Option<Vec<Vec<(String, String)>>> {
-    let count =
-        axes.iter().try_fold(1_usize, |count, axis| count.checked_mul(axis.values.len()))?;
-    if count > MAX_COMBINATIONS {
-        return None;
-    }
+/// Every choice of one value per axis. The last axis varies first.
+fn cartesian_product(axes: &[Variable]) -> Vec<Vec<(String, String)>> {
     let mut rows: Vec<Vec<(String, String)>> = vec![Vec::new()];
     for axis in axes {
         for prefix in std::mem::take(&mut rows) {
@@ -266,7 +299,7 @@ fn cartesian_product(axes: &[Variable]) -> Option<Vec<Vec<(String, String)>>> {
             }
         }
     }
-    Some(rows)
+    rows
 }
 
 fn combination(
