@@ -425,9 +425,10 @@ fn oversized_documents_are_refused() {
         &["diff", arg(&report), arg(&report)],
         &["judge", arg(dir.path())],
         &["verify", arg(&document)],
-        &["report", "compare", arg(&document)],
     ] {
         let output = run(arguments);
         assert!(output.expect_exit_code(2).stderr.contains("exceeds the limit"), "{arguments:?}");
     }
+    let output = run(&["report", "compare", arg(&document)]);
+    assert!(output.expect_exit_code(2).stderr.contains("larger than 16 MiB, the limit"));
 }
