@@ -27,6 +27,11 @@ pub(crate) enum UpgradeError {
     NoPin(ServerKind),
     #[error("that is also the new version; choose another with --pin {0}=VERSION")]
     SameVersion(ServerKind),
+    #[error(
+        "that is newer than the pinned version, but --upgrade names the old one; write \
+         --pin {server}={newer} --upgrade {server}={older}"
+    )]
+    Downgrade { server: ServerKind, older: String, newer: String },
 }
 
 impl ServerUpgrade {
@@ -59,6 +64,10 @@ impl ServiceTest {
         let from = server_pin::version(old).to_owned();
         if from == server_pin::version(new) {
             return Err(UpgradeError::SameVersion(server));
+        }
+        if server_pin::is_newer(server, old, new) {
+            let (older, newer) = (new.to_owned(), old.to_owned());
+            return Err(UpgradeError::Downgrade { server, older, newer });
         }
         self.workspace.pins.push(format!("{prefix}{old}"));
         self.service.upgrade = Some(ServerUpgrade { server, from, to: new.to_owned() });

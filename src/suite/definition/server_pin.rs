@@ -52,7 +52,7 @@ pub(crate) fn matches(reported: &str, pin: &str) -> bool {
 /// How many of a pin's versions are in a range. Two numbers are a release line of a broker, but one
 /// release of PostgreSQL.
 pub(crate) fn coverage(range: &VersionRange, server: ServerKind, pin: &str) -> RangeCoverage {
-    let numbers = version(pin).split('-').next().unwrap_or_default();
+    let numbers = numbers(pin);
     if server == ServerKind::Postgres || numbers.split('.').count() != 2 {
         return range.coverage_of(numbers);
     }
@@ -66,9 +66,54 @@ pub(crate) fn coverage(range: &VersionRange, server: ServerKind, pin: &str) -> R
     }
 }
 
+/// Whether a pin is a later release than all that `other` matches. A broker's vendor can have its
+/// own major versions, such as 7.9 for Kafka 3.9, so those of two distributions have no order.
+pub(crate) fn is_newer(server: ServerKind, pin: &str, other: &str) -> bool {
+    let major = |pin: &str| numbers(pin).split('.').next().map(str::to_owned);
+    let has_same_numbering = server == ServerKind::Postgres
+        || major(pin) == major(other)
+        || distribution(pin) == distribution(other);
+    let later = format!(">{}", numbers(other)).parse::<VersionRange>();
+    has_same_numbering && later.is_ok_and(|range| range.contains(numbers(pin)) == Some(true))
+}
+
+/// The pin's version without its suffix.
+fn numbers(pin: &str) -> &str {
+    version(pin).split('-').next().unwrap_or_default()
+}
+
+/// The repository of the pin's image, or else its label. `None` for upstream's release.
+fn distribution(pin: &str) -> Option<&str> {
+    if let Some((_, image)) = split_version_and_image(pin) {
+        let without_digest = image.split('@').next()?;
+        return Some(without_digest.rsplit_once(':').map_or(without_digest, |(name, _)| name));
+    }
+    let (_, suffix) = pin.split_once('-')?;
+    let label = suffix.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
+    let is_pre_release = PRE_RELEASES.iter().any(|listed| listed.eq_ignore_ascii_case(label));
+    (!is_pre_release).then_some(label)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_versions_of_one_numbering_have_an_order() {
+        for (server, newer, older) in [
+            (ServerKind::Kafka, "4.10.0", "4.9.1"),
+            (ServerKind::Kafka, "acme/kafka:4.3.1", "4.1"),
+            (ServerKind::Kafka, "acme/kafka:8.0.0", "acme/kafka:7.9.0"),
+            (ServerKind::Pulsar, "5.0.0-M1", "4.2.4"),
+            (ServerKind::Postgres, "17-alpine3.22", "15"),
+        ] {
+            assert!(is_newer(server, newer, older) && !is_newer(server, older, newer), "{newer}");
+        }
+        for (one, other) in [("4.3.1", "4.3"), ("7.9.0-ccs", "4.3.1"), ("acme/k:7.9.0", "4.3.1")] {
+            let is_ordered = |pin, other| is_newer(ServerKind::Kafka, pin, other);
+            assert!(!is_ordered(one, other) && !is_ordered(other, one), "{one}");
+        }
+    }
 
     #[test]
     fn the_version_comes_from_the_tag_or_precedes_the_image() {
