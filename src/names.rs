@@ -9,6 +9,7 @@ pub(crate) mod id_scope;
 pub(crate) mod identity;
 pub(crate) mod interaction;
 pub(crate) mod kafka_versions;
+pub(crate) mod key_filter;
 pub(crate) mod message_time;
 pub(crate) mod properties;
 pub(crate) mod pulsar_node;

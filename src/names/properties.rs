@@ -12,6 +12,8 @@ pub(crate) struct Entry {
     pub(crate) line: Option<u64>,
     /// Whether `=` or `: ` follows the key, unlike in `host:9092` or a passphrase.
     pub(crate) has_clear_separator: bool,
+    /// The blank lines and comments since the previous entry, without their indentation.
+    pub(crate) lines_above: Vec<String>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -25,8 +27,10 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Entry>, InvalidEscape> {
     let text = text.replace("\r\n", "\n");
     let mut lines = text.split(['\n', '\r']).map(|line| line.trim_start_matches(BLANKS)).zip(1..);
     let mut entries = Vec::new();
+    let mut skipped = Vec::new();
     while let Some((first, number)) = lines.next() {
         if first.is_empty() || first.starts_with(['#', '!']) {
+            skipped.push(first.to_owned());
             continue;
         }
         let mut joined = first.to_owned();
@@ -42,7 +46,9 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Entry>, InvalidEscape> {
         let has_clear_separator = after_key.starts_with('=') || after_key.starts_with(": ");
         let (key, value) =
             unescape(key).zip(unescape(value)).ok_or(InvalidEscape { line: number })?;
-        entries.push(Entry { key, value: value.trim().to_owned(), line, has_clear_separator });
+        let value = value.trim().to_owned();
+        let lines_above = std::mem::take(&mut skipped);
+        entries.push(Entry { key, value, line, has_clear_separator, lines_above });
     }
     Ok(entries)
 }

@@ -1,7 +1,6 @@
 //! Loads the user's own client options, which every seed then has. Addresses, credentials and
 //! identities are dropped here, and no error has a value from the file.
 
-mod redaction;
 mod spelling;
 mod syntax;
 #[cfg(test)]
@@ -11,9 +10,9 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
 
-use self::redaction::KeyFilter;
 use super::case::OptionGroup;
 use crate::evidence::secrets::is_secret_name;
+use crate::names::key_filter::{KeyFilter, is_dotted_words};
 use crate::names::properties::{self, Entry};
 use crate::names::{BrokerKind, Role};
 use crate::suite::ignored_options;
@@ -103,7 +102,7 @@ fn join<T: ToString>(items: &[T], separator: &str) -> String {
 #[derive(Debug, Default)]
 pub(super) struct ClientConfig {
     pub(super) options: OptionGroup,
-    /// The names of the settings that were left out.
+    /// The settings that were left out: by name, or by line if the name can be part of a value.
     pub(super) ignored: BTreeSet<String>,
 }
 
@@ -150,11 +149,15 @@ impl ClientConfig {
             let names: Vec<&str> = options.map(|(option, _)| option.as_str()).collect();
             let is_known = names.iter().any(|option| spelling::is_name_of(name, option));
             let nearest = spelling::nearest(name, &names).map(str::to_owned);
-            let is_familiar = is_left_out || is_known || nearest.is_some();
+            // A part of a password can also start with `ssl` or end with `secret`.
+            let is_familiar =
+                is_known || nearest.is_some() || (is_left_out && is_dotted_words(name));
             let may_print = key_filter.may_print(entry, is_familiar);
             if is_left_out {
                 let is_set = entry.value.bytes().any(|byte| byte != b'=');
-                self.ignored.extend((may_print && is_set).then(|| name.to_owned()));
+                let line = entry.line.map(|number| format!("line {number}"));
+                let label = if may_print { Some(name.to_owned()) } else { line };
+                self.ignored.extend(label.filter(|_| is_set));
             } else if is_known {
                 known_entries.push(entry);
             } else if may_print {

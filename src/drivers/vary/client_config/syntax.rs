@@ -49,6 +49,7 @@ fn flatten(path: &[&str], value: &Value, entries: &mut Vec<Entry>) {
             value: to_text(value),
             line: None,
             has_clear_separator: true,
+            lines_above: Vec::new(),
         }),
     }
 }

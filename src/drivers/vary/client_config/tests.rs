@@ -36,7 +36,7 @@ fn properties_and_nested_yaml_give_the_same_options() {
 #[test]
 fn addresses_credentials_and_identities_are_dropped() {
     let names = ["bootstrap.servers", "client.id", "group.id", "sasl.jaas.config", "serviceUrl"];
-    let text = names.map(|name| format!("{name}=hunter2\n")).concat();
+    let text = names.map(|name| format!("{name}=hunter2\n\n")).concat();
     assert!(matches!(load("a.properties", &text), Err(ConfigError::Empty)));
     let config = load("a.properties", text + "acks=all").expect("valid");
     assert!(config.ignored.iter().eq(names));
@@ -56,7 +56,9 @@ fn an_error_names_the_mistake_but_no_value() {
         ("a", "producer.sasl.password=\n\nhunter2=x", "unknown option in line 3"),
         ("a", "sasl.password=abc\nhunter2=x\nhunter2=y", "unknown option in line 3"),
         ("a", "sasl.password=hunter2\nlingr.ms=5\nzebra=*", "`linger.ms`?), `zebra`"),
-        ("a", "sasl.password=hunter2\nzebra.count=5", "`zebra.count`"),
+        ("a", "sasl.password=hunter2\n\nzebra.count=5", "`zebra.count`"),
+        ("a", "sasl.password=abc\nhunter2.def=5", "unknown option in line 2"),
+        ("a", "#sasl.password=abc\nhunter2=5", "unknown option in line 2"),
         ("a", "useKeyStoreTls=false\nwebserviceTlsProvider=", "has no option that a search"),
         ("a.yaml", "acks: all\n---\npassword: hunter2", "several YAML documents"),
         ("a.yaml", "# comment\n---\npassword: *hunter2", "invalid syntax"),
@@ -74,6 +76,8 @@ fn an_error_names_the_mistake_but_no_value() {
 fn a_wrapped_value_is_not_listed_as_left_out() {
     for (name, text) in [
         ("a", "acks=all\nbootstrap.servers=a:9092,\nauth.hunter2:9092"),
+        ("a", "acks=all\nsasl.password=abc\nsslhunter2=x"),
+        ("a", "acks=all\nsasl.password=abc\nhunter2secret=x"),
         ("a.yaml", "acks: all\nsasl.password:\n  hunter2: abc"),
     ] {
         let config = load(name, text).expect(text);
