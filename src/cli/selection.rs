@@ -72,8 +72,9 @@ pub(super) struct PlanArguments {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
 pub(crate) struct ServerConfigArguments {
-    /// Apply this server.properties, broker.conf or standalone.conf to the broker, without its
-    /// addresses, paths, security, plugins and sizes. A second file is for the new version.
+    /// Apply this server.properties, broker.conf, standalone.conf or bookkeeper.conf, without its
+    /// addresses, paths, security, plugins and sizes. Of two for one server, the first is for the
+    /// old version.
     #[arg(long, value_name = "FILE", conflicts_with = "cluster")]
     server_config: Vec<String>,
 }

@@ -167,6 +167,7 @@ pub(super) async fn run_with(
     test.selection.shard = looping.shard;
     test.service.old_version = against::old_version(looping, &test)?;
     looping.servers.apply_to(&mut test).map_err(Error::Usage)?;
+    test.check_server_configs()?;
     if service_options.list {
         let scenarios = test.list()?;
         if scenarios.is_empty() {
@@ -190,7 +191,12 @@ pub(super) fn check(matches: &ArgMatches) -> Result<(), Box<dyn std::error::Erro
         return Ok(());
     }
     let mut test = arguments.to_test(&options)?;
-    LoopArguments::from_arg_matches(matches)?.servers.apply_to(&mut test)?;
+    let looping = LoopArguments::from_arg_matches(matches)?;
+    looping.servers.apply_to(&mut test)?;
+    // The old version is not planned here, and can be the only user of a file.
+    if looping.against.is_empty() {
+        test.check_server_configs()?;
+    }
     Ok(test.check()?)
 }
 

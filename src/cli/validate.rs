@@ -10,7 +10,7 @@ use super::protocol_check::WorkerUnderTest;
 use super::{command, exit, output, service_file};
 use crate::checks::format_count;
 use crate::drivers::planning::worker_dirs::{self, WORKERS_DIR, manifest_paths};
-use crate::drivers::planning::{defaults, load};
+use crate::drivers::planning::{defaults, load, server_config};
 use crate::names::ServerKind;
 use crate::plan;
 use crate::reports::ci_log::Syntax;
@@ -198,6 +198,7 @@ fn validate_suites<P: AsRef<Path>>(paths: &[P], workers: &Path) -> Validation {
     }
     if !problems.iter().any(Problem::is_error) {
         problems.extend(missing_upgrade_paths(&loaded));
+        problems.extend(server_config::load_from_pins(&loaded).err().unwrap_or_default());
         problems.sort();
         problems.dedup();
     }

@@ -21,7 +21,12 @@ pub(super) enum Detail {
 
 /// Such as `broker.conf: 12 settings applied`.
 pub(crate) fn headline(config: &ServerConfig) -> String {
-    format!("{}: {} applied", config.file, format_count(config.applied.len() as u64, "setting"))
+    let count = format_count(config.applied.len() as u64, "setting");
+    format!("{}: {count} applied", file_names(config))
+}
+
+fn file_names(config: &ServerConfig) -> String {
+    Vec::from_iter(config.files()).join(" and ")
 }
 
 pub(super) fn lines(notes: &NotesByCell, detail: Detail) -> Vec<String> {
@@ -29,10 +34,11 @@ pub(super) fn lines(notes: &NotesByCell, detail: Detail) -> Vec<String> {
         Detail::Brief => BRIEF_KEYS,
         Detail::Full => usize::MAX,
     };
-    let mut by_file: BTreeMap<&String, Vec<(&str, &UsedConfig)>> = BTreeMap::new();
+    let mut by_file: BTreeMap<String, Vec<(&str, &UsedConfig)>> = BTreeMap::new();
     for (id, cell) in notes {
         for used in &cell.settings {
-            by_file.entry(&used.config.file).or_default().push((CellId::parse(id).scenario, used));
+            let uses = by_file.entry(file_names(&used.config)).or_default();
+            uses.push((CellId::parse(id).scenario, used));
         }
     }
     let all = Vec::from_iter(by_file.values().flatten().map(|(_, used)| *used));
@@ -98,7 +104,7 @@ fn is_for_broker(config: &ServerConfig, key: &String) -> bool {
     let reason = config.left_out.iter().find(|(_, keys)| keys.contains(key));
     match reason.map(|(reason, _)| reason) {
         None => true,
-        Some(Reason::Security | Reason::Plugin | Reason::FreeText) => false,
+        Some(Reason::Security | Reason::Plugin | Reason::FreeText | Reason::Unrecognized) => false,
         Some(_) => config.broker == BrokerKind::Kafka,
     }
 }
@@ -112,6 +118,8 @@ fn describe(reason: Reason) -> &'static str {
         Reason::Path => "paths",
         Reason::Size => "sizes",
         Reason::FreeText => "no number, boolean or keyword",
+        Reason::Empty => "empty values",
+        Reason::Unrecognized => "no setting, or possibly part of a wrapped value",
     }
 }
 

@@ -30,6 +30,7 @@ mod releases;
 mod report;
 mod rerun;
 mod saved_runs;
+mod server_config;
 mod service_file;
 mod service_reports;
 mod slices;

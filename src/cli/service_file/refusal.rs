@@ -1,28 +1,39 @@
 //! Finds what `try` would refuse in a well-formed service file, but starts and writes nothing.
 
-use std::path::Path;
+use std::error::Error;
+use std::path::{Path, PathBuf};
 use std::process;
 
 use clap::Command;
 use serde_json::Value;
 
 use super::merge::Selection;
+use super::settings::Setting;
 use super::{Origin, load, settings};
 use crate::cli::try_command;
+use crate::drivers::planning::server_config;
+use crate::drivers::service::PlanError;
 use crate::evidence::secrets::redact;
+use crate::plan::server_config::ConfigFiles;
 use crate::suite::Problem;
 use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
+use crate::suite::source::{SourceFile, YamlPath};
 
 const SUBCOMMAND: &str = "try";
 
 /// `None` also for a malformed file, whose problems [`super::validate`] reports.
 pub(in crate::cli) fn refusal(parser: &Command, path: &Path) -> Option<Problem> {
     let source = load(path).ok()?;
-    let selection = Selection::new(parser, SUBCOMMAND, &settings::read(parser, &source).ok()?);
+    let settings = settings::read(parser, &source).ok()?;
+    let mut server_configs = settings.iter().filter(|setting| setting.key.name == "server-config");
+    if let Some(problem) = server_configs.find_map(|one| invalid_server_config(one, &source, path))
+    {
+        return Some(problem);
+    }
+    let selection = Selection::new(parser, SUBCOMMAND, &settings);
     let definition = parser.find_subcommand(SUBCOMMAND)?.clone().no_binary_name(true);
     let matches = definition.try_get_matches_from(selection.arguments(&[])).ok()?;
-    let outcome = try_command::check(&matches).map_err(|error| error.to_string());
+    let outcome = try_command::check(&matches).map_err(|error| describe(&*error));
     // Paths are relative to where `try` starts: here with `--file`, or else beside the file.
     let message = outcome.or_else(|error| check_beside(path).unwrap_or(Err(error))).err()?;
     let mut settings = selection.settings.iter();
@@ -30,6 +41,32 @@ pub(in crate::cli) fn refusal(parser: &Command, path: &Path) -> Option<Problem> 
     let location = cause.map_or_else(YamlPath::default, |setting| setting.path.clone());
     let help = String::from("correct this, because `ackproof try` stops with the same error");
     Some(source.problem_with_help(Rule::OutOfBounds, &location, redact(&message), Some(help)))
+}
+
+/// The first invalid file of a `server-config` key, which can also be in the section of `chaos`.
+fn invalid_server_config(
+    setting: &Setting<'_>,
+    source: &SourceFile,
+    path: &Path,
+) -> Option<Problem> {
+    let mut files = ConfigFiles::default();
+    setting.values.iter().find_map(|file| {
+        let beside = path.with_file_name(file);
+        let found = if beside.exists() { beside } else { PathBuf::from(file) };
+        let error = server_config::load(&found, &mut files).err()?;
+        Some(error.at_key(file, source, &setting.path))
+    })
+}
+
+/// The error in one line. A problem with a whole file quotes its name, which leads to its key.
+fn describe(error: &(dyn Error + 'static)) -> String {
+    match error.downcast_ref::<PlanError>() {
+        Some(PlanError::Invalid(problem)) if problem.line == 0 && !problem.file.is_empty() => {
+            format!("`{}`: {}; {}", problem.file, problem.message, problem.help)
+        }
+        Some(PlanError::Invalid(problem)) => format!("{}; {}", problem.message, problem.help),
+        _ => Vec::from_iter(error.to_string().lines().map(str::trim)).join(" "),
+    }
 }
 
 /// Checks the file from its own directory. `None` if that is the current one. This takes another

@@ -54,7 +54,7 @@ pub(super) fn old_version(
         old.pins.retain(|other| other.split('=').next() != Some(server));
         old.pins.push(pin.clone());
     }
-    server_config::keep_first(&mut old.pins);
+    server_config::select_old_files(&mut old.pins);
     Ok(Some(old))
 }
 

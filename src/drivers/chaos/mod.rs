@@ -120,7 +120,9 @@ impl ChaosTest {
         }
         let request = Request { shard: self.shard.clone(), ..self.workspace.request() };
         let command = self.workspace.run_command(&files, &request).into_words();
-        Ok((planning::plan_files(&files, workers, request)?, command))
+        let runnable = planning::plan_files(&files, workers, request)?;
+        planning::server_config::check_used(&self.workspace.pins, &[&runnable.plan])?;
+        Ok((runnable, command))
     }
 
     /// The first failed seed for each kind of violation.

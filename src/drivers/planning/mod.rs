@@ -166,7 +166,7 @@ fn plan_with_manifests(
     mut manifests: WorkerManifests,
     mut request: Request,
 ) -> Result<RunnablePlan, Vec<Problem>> {
-    let configs = server_config::take(loaded, &mut request)?;
+    let config_files = server_config::take(loaded, &mut request)?;
     defaults::complete_versions(loaded, &mut request);
     let has_default = loaded.profiles.iter().any(|read| read.file.name.value == DEFAULT_PROFILE);
     if request.profile.is_none() && request.filters.is_empty() && has_default {
@@ -184,7 +184,7 @@ fn plan_with_manifests(
         manifests.push((manifest, dir));
     }
     let (plan, warnings) = plan::build_with_warnings(loaded, &request)?;
-    let mut plan = server_config::apply(plan, &configs, loaded);
+    let mut plan = server_config::apply(plan, &config_files, loaded)?;
     for compose in secrets::programs(&mut plan).filter_map(|program| program.compose.as_mut()) {
         compose.pinned_postgres = defaults::pins_postgres(&request);
     }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use super::cluster::{ExistingCluster, Reason};
 use super::defaults::Suites;
-use super::{RunnablePlan, unused_pins};
+use super::{RunnablePlan, server_config, unused_pins};
 use crate::drivers::Error;
 use crate::drivers::run_command::RunCommand;
 use crate::plan::{Request, SubjectMode};
@@ -52,12 +52,13 @@ impl Selection {
         Ok(runnable)
     }
 
-    /// Reports the pins that the final plan does not use.
+    /// Reports the pins and configuration files that the final plan does not use.
     pub(crate) fn check_pins(
         &self,
         suites: &Suites,
         runnable: &RunnablePlan,
     ) -> Result<(), Vec<Problem>> {
+        server_config::check_selection(&self.request, &runnable.plan)?;
         unused_pins::check(&suites.loaded, &self.request, runnable)
     }
 

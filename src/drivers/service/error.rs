@@ -2,9 +2,14 @@
 
 use std::{fmt, io};
 
+use crate::suite::Problem;
+
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PlanError {
-    /// A problem with the suite, the cluster or a program, as the module that found it words it.
+    /// An error in the suite, or in a file that planning reads.
+    #[error("{0}")]
+    Invalid(Box<Problem>),
+    /// A problem with the cluster or a program, as the module that found it words it.
     #[error("{0}")]
     Setup(String),
     #[error("the old version: {0}")]
@@ -33,6 +38,12 @@ pub(crate) enum PlanError {
 }
 
 impl PlanError {
+    /// Keeps only the first error, because a generated suite repeats it in each scenario.
+    pub(super) fn first_of(problems: Vec<Problem>) -> Self {
+        let error = problems.into_iter().find(Problem::is_error);
+        error.map_or(Self::NoCell, |problem| Self::Invalid(Box::new(problem)))
+    }
+
     pub(super) fn setup(problem: impl fmt::Display) -> Self {
         Self::Setup(problem.to_string())
     }

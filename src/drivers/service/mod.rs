@@ -20,6 +20,7 @@ mod pipeline;
 pub(crate) mod samples;
 mod scenarios;
 pub(crate) mod selection;
+mod server_configs;
 mod server_upgrade;
 mod steps;
 mod successors;
@@ -34,7 +35,7 @@ use parking_lot::Mutex;
 use self::behaviour::Behaviour;
 use self::coverage::save_matrix;
 use self::description::Service;
-use self::error::PlanError;
+pub(crate) use self::error::PlanError;
 use self::exploration::Exploration;
 use self::last_failed::LastFailed;
 pub(crate) use self::matrix::glossary;
@@ -320,7 +321,7 @@ impl ServiceTest {
     ) -> Result<RunnablePlan, PlanError> {
         let suite = yaml::suite_with_merges("try", scenarios);
         let pins_name = workspace.pins_file().display().to_string();
-        let pins = workspace.pins_text().map_err(first_error)?;
+        let pins = workspace.pins_text().map_err(PlanError::first_of)?;
         let paths = self.service.upgrade.as_ref().map(ServerUpgrade::paths_file);
         let mut files = vec![("try.yaml", suite.as_str()), (&pins_name, &pins)];
         files.extend(paths.as_deref().map(|text| (PATHS_FILE, text)));
@@ -334,12 +335,8 @@ fn on_cluster(
     workspace: &Workspace,
     planned: Result<RunnablePlan, Vec<Problem>>,
 ) -> Result<RunnablePlan, PlanError> {
-    workspace.apply_cluster(planned.map_err(first_error)?).map_err(PlanError::setup)
-}
-
-fn first_error(problems: Vec<Problem>) -> PlanError {
-    let error = problems.into_iter().find(Problem::is_error);
-    PlanError::Setup(error.map(|problem| problem.rendered.to_string()).unwrap_or_default())
+    let runnable = planned.map_err(PlanError::first_of)?;
+    workspace.apply_cluster(runnable).map_err(PlanError::setup)
 }
 
 /// The saved suite also has the scenarios that `--only`, `--skip` and `--shard` leave out.

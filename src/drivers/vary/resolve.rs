@@ -12,7 +12,7 @@ use crate::drivers::generated::{Workspace, yaml};
 use crate::drivers::planning::generated::Planner;
 use crate::drivers::planning::pin::{self, broker_named};
 use crate::drivers::planning::worker_dirs::WorkerManifests;
-use crate::drivers::planning::{self, RunnablePlan};
+use crate::drivers::planning::{self, RunnablePlan, server_config};
 use crate::drivers::{Error, problem_in_option, stderr};
 use crate::names::{BrokerKind, Level};
 use crate::plan::{Cell, Request};
@@ -103,6 +103,8 @@ pub(super) fn resolve(
             .map_err(|problems| attribute_to_against(against, &problems))?;
         reference = Some(side(plan, &loaded, dir, reference_request)?);
     }
+    let plans = Vec::from_iter(reference.iter().chain([&subject]).map(|side| &side.sample.plan));
+    server_config::check_used(&workspace.pins, &plans)?;
     let mut target = Target { workspace, subject, reference };
     target.subject.upgrade = upgrade_pins(&target, broker);
     fit_to_brokers(&mut space, &target);
@@ -230,6 +232,7 @@ fn replace_pin(pins: &[String], against: &str, client: &ClientManifest) -> Vec<S
         name_of(pin) != name_of(against) && !is_same_client
     });
     replaced.push(against.to_owned());
+    server_config::select_old_files(&mut replaced);
     replaced
 }
 

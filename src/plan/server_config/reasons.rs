@@ -6,7 +6,6 @@
 use serde::{Deserialize, Serialize};
 
 use crate::names::BrokerKind;
-use crate::names::properties::Entry;
 
 /// Why a setting is left out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -21,6 +20,9 @@ pub(crate) enum Reason {
     Size,
     /// Its value is no boolean, number or keyword.
     FreeText,
+    Empty,
+    /// It is listed by its line, because it can be part of a wrapped secret.
+    Unrecognized,
 }
 
 const WORDS: [(Reason, &str); 5] = [
@@ -81,12 +83,6 @@ const KEYWORDS: &str = "always_compatible always_incompatible backward backward_
     non-partitioned none partitioned producer producer_exception producer_request_hold range \
     reconnect share shared shutdown snappy streams uncompressed undefined uniform zlib zstd";
 
-/// The broker whose spelling most keys have.
-pub(super) fn broker_of(entries: &[Entry]) -> Option<BrokerKind> {
-    let count = |broker| entries.iter().filter(|entry| is_key_of(broker, &entry.key)).count();
-    BrokerKind::ALL.into_iter().filter(|broker| count(*broker) > 0).max_by_key(|one| count(*one))
-}
-
 /// Kafka's keys are like `log.retention.ms`, and Pulsar's like `maxMessageSize`.
 pub(super) fn is_key_of(broker: BrokerKind, key: &str) -> bool {
     let is_lower = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
@@ -146,25 +142,6 @@ pub(super) fn plain_value(value: &str) -> Option<String> {
     let is_keyword = |item: &&str| KEYWORDS.split(' ').any(|word| word.eq_ignore_ascii_case(item));
     let is_number = value.parse::<f64>().is_ok_and(f64::is_finite);
     (is_number || items.iter().all(is_keyword)).then(|| items.join(","))
-}
-
-/// The form that the value should have, if the server would refuse or misread it.
-pub(super) fn expected_instead(key: &str, value: &str) -> Option<&'static str> {
-    let bare = value.split(['#', ';']).next().unwrap_or(value).trim().trim_matches(['"', '\'']);
-    if bare != value && plain_value(bare).is_some() {
-        return Some("a value without quotes or a comment");
-    }
-    // One of Kafka's configuration providers supplies it.
-    if value.starts_with("${") {
-        return None;
-    }
-    match words_of(key).last()?.as_str() {
-        "bytes" | "hours" | "millis" | "minutes" | "ms" | "partitions" | "replicas" | "seconds" => {
-            value.parse::<i64>().is_err().then_some("a whole number")
-        }
-        "enable" | "enabled" => plain_value(value).is_none().then_some("true or false"),
-        _ => None,
-    }
 }
 
 pub(super) fn counts_replicas(key: &str) -> bool {

@@ -2,11 +2,25 @@
 
 #![allow(clippy::unwrap_used)]
 
+use super::types::{Definition, TABLES};
 use super::*;
 use crate::names::ServerKind;
 
 fn parse(text: &str) -> ServerConfig {
-    ServerConfig::parse("file", text).unwrap()
+    files::ConfigFile::parse("file", text).unwrap().config
+}
+
+fn error(text: &str) -> String {
+    files::ConfigFile::parse("file", text).err().expect(text).to_string()
+}
+
+/// The files are named by their index.
+fn add_all(texts: &[&str]) -> Result<ConfigFiles, ConfigError> {
+    let mut files = ConfigFiles::default();
+    for (index, text) in texts.iter().enumerate() {
+        files.add(&index.to_string(), text)?;
+    }
+    Ok(files)
 }
 
 fn applied(text: &str) -> String {
@@ -19,7 +33,7 @@ fn every_spelling_of_a_properties_file_gives_the_same_settings() {
     for text in [
         "log.cleanup.policy=compact,delete\nunclean.leader.election.enable=true",
         "# A comment\r\n  log.cleanup.policy : compact, \\\r\n  delete \r\n\
-         unclean.leader.election.enable TRUE\r\nlog.retention.ms=\r\n",
+         unclean.leader.election.enable TRUE\r\nlog.dir=\r\n",
         "unclean.leader.election.enable=false\nunclean.leader.election.enable=true\n\
          log.cleanup.policy=compact,delete",
     ] {
@@ -43,15 +57,114 @@ fn no_address_or_secret_is_kept_under_any_key() {
 }
 
 #[test]
-fn a_file_that_the_server_would_refuse_is_an_error_with_its_line() {
-    let error = |text| ServerConfig::parse("file", text).unwrap_err().to_string();
-    assert!(error("a.b=1\nlog.retention.hours=24 # a day").starts_with("line 2"));
-    assert!(error("maxMessageSize=\"9\"").starts_with("line 1"));
-    for line in ["log.retention.hours=7d", "log.retention.ms=1e6", "log.cleaner.enable=yes"] {
-        assert!(error(line).starts_with("line 1"), "{line}");
+fn every_row_of_the_tables_has_a_type() {
+    for (component, table) in TABLES {
+        for row in table.lines().filter(|row| !row.starts_with('#')) {
+            assert!(Definition::parse(component, row).is_some(), "{row}");
+        }
     }
-    assert_eq!(applied("log.retention.ms=${env:RETENTION}\nlog.roll.ms=-1"), "log.roll.ms=-1");
+}
+
+#[test]
+fn a_value_that_the_server_would_refuse_is_an_error_with_its_line() {
+    for (line, expected) in [
+        ("log.retention.hours=24 # a day", "a whole number"),
+        ("log.retention.hours=2147483648", "a whole number from -2147483648 to 2147483647"),
+        ("log.retention.ms=1e6", "a whole number"),
+        ("log.retention.ms=", "a whole number"),
+        ("log.retention.ms=${RETENTION}", "a whole number"),
+        ("num.io.threads=0", "a whole number from 1 to"),
+        ("offsets.topic.replication.factor=32768", "a whole number from 1 to 32767"),
+        ("group.share.delivery.count.limit=5.0", "a whole number from 2 to 10"),
+        ("log.cleaner.min.cleanable.ratio=1.5", "a number from 0 to 1"),
+        ("unclean.leader.election.enable=1", "true or false"),
+        ("compression.type=zst", "one of gzip, lz4"),
+        ("log.message.timestamp.type=createtime", "one of CreateTime, LogAppendTime"),
+        ("log.cleanup.policy=compact,", "a list of compact, delete"),
+        ("maxMessageSize=\"9\"", "a whole number"),
+        ("defaultRetentionSizeInMB=10G", "a whole number"),
+        ("maxUnackedMessagesPerConsumer=50,000", "a whole number"),
+        ("brokerDeduplicationEnabled=yes", "true or false"),
+        ("backlogQuotaDefaultLimitGB=inf", "a number"),
+        ("managedLedgerDefaultAckQuorum=0", "a whole number from 1 to"),
+        ("allowAutoTopicCreationType=non_partitioned", "one of non-partitioned, partitioned"),
+        ("gcWaitTime=15m", "a whole number"),
+    ] {
+        let message = error(&format!("# A comment\n{line}"));
+        let (key, _) = line.split_once('=').unwrap();
+        let start = format!("line 2: invalid value for `{key}`; expected {expected}");
+        assert!(message.starts_with(&start), "{message}");
+    }
     assert!(error("KAFKA_LOG_RETENTION_HOURS=24\nshared_buffers=1GB").contains("no setting"));
+}
+
+#[test]
+fn a_value_that_the_server_accepts_is_no_error() {
+    for (text, expected) in [
+        ("isThrottleByBytes=false\nreadOnlyModeEnabled=yes", "isThrottleByBytes=false"),
+        ("dbStorage_rocksDB_maxSizeInLevel1MB=256#", ""),
+        ("log.retention.ms=${env:RETENTION}\nlog.roll.ms=-1", "log.roll.ms=-1"),
+        ("node.id={{ id }}\nlog.roll.ms=soon\nlog.roll.ms=+5", "log.roll.ms=+5"),
+        ("log.cleaner.min.cleanable.ratio=0.5d\ngroup.consumer.migration.policy=Upgrade", ""),
+        ("vendor.limit.bytes=7\nvendor.delay.ms=\"5s\"", "vendor.limit.bytes=7"),
+    ] {
+        assert_eq!(applied(text), expected);
+    }
+}
+
+#[test]
+fn a_value_must_suit_the_version_that_gets_it() {
+    let files = add_all(&["log.segment.bytes=1000"]).unwrap();
+    let accepts = |version: &str| files.for_server(BrokerKind::Kafka, version, false).is_ok();
+    assert_eq!(["3.9.1", "4.0", "4.4.0-rc1", "7.9.0"].map(accepts), [true, false, false, true]);
+}
+
+#[test]
+fn an_empty_value_is_applied_or_listed() {
+    assert_eq!(applied("log.cleanup.policy=delete\nlog.cleanup.policy="), "log.cleanup.policy=");
+    let config = parse("maxMessageSize=9\nmaxMessageSize=\ntokenSecretKey=");
+    let listed = |reason: Reason| Vec::from_iter(config.left_out[&reason].iter().cloned());
+    assert!(config.applied.is_empty());
+    assert_eq!(listed(Reason::Empty), ["maxMessageSize"]);
+    assert_eq!(listed(Reason::Security), ["tokenSecretKey"]);
+}
+
+#[test]
+fn no_part_of_a_wrapped_secret_is_kept() {
+    let secrets = ["data:;base64,abZq7xcdZq7xefZq7x==", "ab.zq7x.c#zq7x=5", "abZq7x cdZq7x=true"];
+    for (first_line, key) in [
+        ("maxMessageSize=9", "tokenSecretKey"),
+        ("maxMessageSize=9", "#tokenSecretKey"),
+        ("maxMessageSize=9", "vendorBlob"),
+        ("log.roll.ms=9", "ssl.key.password"),
+        ("log.roll.ms=9", "listener.name.a.plain.sasl.jaas.config"),
+    ] {
+        for (secret, width) in secrets.iter().flat_map(|one| (1..20).map(move |n| (one, n))) {
+            let parts = secret.as_bytes().chunks(width).map(|part| str::from_utf8(part).unwrap());
+            let text = format!("{first_line}\n{key}={}", Vec::from_iter(parts).join("\n"));
+            let config = parse(&text);
+            let is_expected = |name: &String| {
+                name == key || name.starts_with("line ") || first_line.starts_with(name.as_str())
+            };
+            assert!(config.keys().all(is_expected), "{text}");
+            assert_eq!(config.applied.len(), 1, "{text}");
+        }
+    }
+}
+
+#[test]
+fn each_version_gets_one_file_for_its_brokers_and_one_for_its_bookies() {
+    let texts = ["gcWaitTime=1", "maxMessageSize=1", "maxMessageSize=2", "log.roll.ms=3"];
+    let files = add_all(&texts).unwrap();
+    for (is_old, expected) in [(true, ["1", "0"]), (false, ["2", "0"])] {
+        let config = files.for_server(BrokerKind::Pulsar, "4.2.4", is_old).unwrap().unwrap();
+        assert_eq!(Vec::from_iter(config.files()), expected);
+        assert!(config.applied.keys().eq(["gcWaitTime", "maxMessageSize"]));
+    }
+    assert!(matches!(add_all(&["gcWaitTime=1"; 3]), Err(ConfigError::ThirdFile)));
+    let files = add_all(&["maxMessageSize=1\ngcWaitTime=2", "gcWaitTime=1"]).unwrap();
+    let conflict = files.for_server(BrokerKind::Pulsar, "4.2.4", false).unwrap_err();
+    assert_eq!(conflict.error.to_string(), "`gcWaitTime` has another value in 0");
 }
 
 #[test]

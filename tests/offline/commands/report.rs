@@ -404,11 +404,11 @@ fn no_command_overwrites_a_file_that_ackproof_did_not_write() {
 fn the_summary_lists_every_setting_that_was_applied_or_left_out() {
     let inputs = tempfile::tempdir().unwrap();
     let file = inputs.path().join("server.properties");
-    let left_out = String::from_iter((100..400).map(|n| format!("ssl.key{n}=1\n")));
+    let left_out = String::from_iter((100..400).map(|n| format!("ssl.option{n}=1\n")));
     fs::write(&file, format!("{left_out}log.retention.hours=24\n")).unwrap();
     let run = without_engine(&["run", "suites", "--server-config", arg(&file)]);
     let summary = fs::read_to_string(run.out_dir.path().join("summary.md")).unwrap();
-    assert!(summary.contains("ssl.key398, ssl.key399"), "{summary}");
+    assert!(summary.contains("ssl.option398, ssl.option399"), "{summary}");
     assert!(summary.contains("- applied: log.retention.hours\n"), "{summary}");
 }
 
