@@ -114,7 +114,7 @@ impl Destination {
         let start_run = || output_dir::start_run(&reports_dir);
         let started = match self.layout {
             Layout::Run => output_dir::claim(&reports_dir).map(|_lock| start_run()),
-            Layout::Suite(_) => DirectoryLock::acquire(&self.dir)
+            Layout::Suite(_) => DirectoryLock::create_and_acquire(&self.dir)
                 .and_then(|_suite_lock| output_dir::claim(&reports_dir).map(|_lock| start_run())),
             Layout::Vary | Layout::Bisect => {
                 DirectoryLock::create_and_acquire(&reports_dir).map(|_lock| start_run())

@@ -10,6 +10,7 @@ mod corpus;
 pub(crate) mod draft;
 pub(crate) mod generated;
 pub(crate) mod messages;
+mod own_folders;
 pub mod pipeline;
 pub mod planning;
 mod run_command;

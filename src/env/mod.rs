@@ -9,6 +9,7 @@ pub(crate) mod docker;
 pub mod health;
 #[cfg(feature = "servers")]
 pub mod ports;
+pub(crate) mod private_files;
 #[cfg(feature = "servers")]
 pub(crate) mod round;
 #[cfg(feature = "servers")]

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 
 use nix::fcntl::{Flock, FlockArg};
 
-use super::EnvError;
 use super::settings::xdg_folder;
+use super::{EnvError, private_files};
 
 /// Label with the run's id on every container, network and volume.
 pub const LABEL_RUN: &str = "dev.ackproof.run";
@@ -69,7 +69,8 @@ impl RunLock {
                 // A clean-up removed the file before it was locked.
                 continue;
             }
-            fs::create_dir(temp_folder_beside(&path)).map_err(|e| failed(&e))?;
+            // A service keeps its state there. A container mounts only a folder inside it.
+            private_files::create_folder(&temp_folder_beside(&path)).map_err(|e| failed(&e))?;
             return Ok(Self { id, path, keep, _lock: lock });
         }
         Err(failed(&"no lock file name is available"))

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use parking_lot::Mutex;
 
+use crate::env::private_files;
 use crate::wire::Direction;
 
 /// The environment variable that names the directory for traffic captures.
@@ -26,7 +27,7 @@ impl TrafficCapture {
         let directory = std::env::var_os(CAPTURE_DIR_VAR).filter(|value| !value.is_empty())?;
         let file_name = format!("{protocol}-{proxy_port}-{connection_number:04}.wire");
         let path = PathBuf::from(directory).join(file_name);
-        match File::create(&path) {
+        match private_files::create(&path) {
             Ok(file) => Some(Self(Mutex::new(file))),
             Err(error) => {
                 tracing::warn!(%error, path = %path.display(), "cannot capture traffic");

@@ -20,6 +20,7 @@ mod list;
 mod locks;
 mod option_rows;
 mod options;
+mod own_folders;
 mod profiles;
 mod redaction;
 mod released_commands;

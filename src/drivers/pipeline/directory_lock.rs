@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 
+use crate::drivers::own_folders;
 use crate::saved::{EvidenceError, evidence_error};
 
 /// An output directory also has this file, because NFS cannot lock a directory.
@@ -17,6 +18,8 @@ pub(crate) struct DirectoryLock {
     locks: Vec<Flock<File>>,
     /// A directory that was created in order to lock it.
     created: Option<PathBuf>,
+    /// A directory that may have been given a `.gitignore`.
+    ignored: Option<PathBuf>,
 }
 
 impl DirectoryLock {
@@ -43,21 +46,27 @@ impl DirectoryLock {
                 Err(_) => {}
             }
         }
-        Ok(Self { locks, created: None })
+        Ok(Self { locks, created: None, ignored: None })
     }
 
-    /// Creates the directory if it is missing, and removes it again if nothing is written to it.
+    /// Creates the directory if it is missing, and keeps it out of Git. Both are undone if nothing
+    /// is written to it.
     pub(crate) fn create_and_acquire(dir: &Path) -> Result<Self, EvidenceError> {
         let is_new = !dir.exists();
         fs::create_dir_all(dir).map_err(|e| evidence_error(dir, e))?;
         let mut lock = Self::acquire(dir)?;
         lock.created = is_new.then(|| dir.to_owned());
+        own_folders::ignore_in_git(dir);
+        lock.ignored = Some(dir.to_owned());
         Ok(lock)
     }
 }
 
 impl Drop for DirectoryLock {
     fn drop(&mut self) {
+        if let Some(dir) = &self.ignored {
+            own_folders::remove_unused_git_ignore(dir);
+        }
         if let Some(dir) = &self.created {
             // Fails unless the directory is empty.
             let _ = fs::remove_dir(dir);

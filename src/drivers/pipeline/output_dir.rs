@@ -11,7 +11,7 @@ use serde_json::json;
 use super::directory_lock::{DirectoryLock, LOCK_FILE};
 use super::{output_files, previous_run};
 use crate::drivers::planning::secrets::{redact, without_inputs};
-use crate::drivers::stderr;
+use crate::drivers::{own_folders, stderr};
 use crate::env::settings::{JUNIT_NAMES, parse_junit_names};
 use crate::evidence::hashing::sha256_of;
 use crate::evidence::source::HistoryFiles;
@@ -167,6 +167,7 @@ pub(crate) fn lock(dir: PathBuf) -> Result<OutputDirectory, EvidenceError> {
         return Err(evidence_error(&dir, error));
     }
     let lock = DirectoryLock::acquire(&dir)?;
+    own_folders::ignore_in_git(&dir);
     Ok(OutputDirectory { path: dir, _lock: lock })
 }
 
@@ -191,13 +192,15 @@ impl Drop for OutputDirectory {
     fn drop(&mut self) {
         if is_empty_except_for_lock(&self.path).unwrap_or(false) {
             let _ = fs::remove_file(self.path.join(LOCK_FILE));
+            own_folders::remove_unused_git_ignore(&self.path);
             let _ = fs::remove_dir(&self.path);
         }
     }
 }
 
 fn is_empty_except_for_lock(dir: &Path) -> io::Result<bool> {
-    Ok(fs::read_dir(dir)?.filter_map(Result::ok).all(|entry| entry.file_name() == LOCK_FILE))
+    let mut paths = fs::read_dir(dir)?.filter_map(Result::ok).map(|entry| entry.path());
+    Ok(paths.all(|path| path.ends_with(LOCK_FILE) || own_folders::is_git_ignore(&path)))
 }
 
 /// The output directory that contains a report.

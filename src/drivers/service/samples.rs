@@ -7,7 +7,8 @@ use std::{fs, io};
 
 use super::error::PlanError;
 use crate::drivers::generated::scenario::KEYS;
-use crate::drivers::generated::{samples_file_name, yaml};
+use crate::drivers::generated::{prepare_directory, samples_file_name, yaml};
+use crate::env::private_files;
 use crate::suite::program::{ProgramSpec, SampleMessage, sample_for_event};
 use crate::suite::template;
 
@@ -203,15 +204,15 @@ impl Samples {
         let (Some(file), Some(text)) = (&program.samples_file, &self.file_text) else {
             return Ok(());
         };
+        let describe = |error: io::Error| PlanError::SamplesNotSaved { file: file.clone(), error };
+        if let Some(dir) = Path::new(file).parent() {
+            prepare_directory(dir).map_err(describe)?;
+        }
         // The units of a first stage may be reading it.
         if fs::read(file).is_ok_and(|bytes| bytes == text.as_bytes()) {
             return Ok(());
         }
-        let describe = |error: io::Error| PlanError::SamplesNotSaved { file: file.clone(), error };
-        if let Some(dir) = Path::new(file).parent() {
-            fs::create_dir_all(dir).map_err(describe)?;
-        }
-        fs::write(file, text).map_err(describe)
+        private_files::write(Path::new(file), text).map_err(describe)
     }
 }
 

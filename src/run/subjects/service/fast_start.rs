@@ -8,6 +8,7 @@ use std::time::Instant;
 
 use super::jvm_options::{Starts, keys};
 use crate::env::checkout::cache_folder;
+use crate::env::private_files;
 use crate::env::round::PerRound;
 use crate::evidence::event::Process;
 use crate::evidence::secrets::resolve_references;
@@ -104,6 +105,8 @@ async fn advance(command: &JarCommand, writer: &str) -> Result<(), FastStartErro
         Some(Some(jar)) => jar,
         None => {
             let cache = cache_folder().join("fast-start");
+            // The extracted jar has the settings of the service.
+            private_files::create_folder(&cache).map_err(FastStartError::at(&cache))?;
             let jar = Arc::new(PreparedJar::open(command.clone(), cache, writer).await?);
             STATE.lock().jars.push((command.clone(), Some(Arc::clone(&jar))));
             jar
