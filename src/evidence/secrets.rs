@@ -1,6 +1,7 @@
 //! Redacts secrets in text and JSON: known values, values with secret names, passwords in URLs
 //! and matches of the user's patterns. A service's other data is replaced with `digests`, and the
-//! text that must stay readable passes through `user_text`.
+//! text that must stay readable passes through `user_text`. Text from samples and dumps is
+//! shown by its `origins`.
 //!
 //! Rows are concealed by `checks::state::disclosure`, statements by `wire::postgres::text`, routes
 //! by `effects::http::route`, and plans by the suite's `program_inputs` and `program_arguments`.
@@ -8,11 +9,16 @@
 mod colours;
 mod detect;
 mod digests;
+mod dumps;
 mod encoded;
 mod known;
+#[cfg(test)]
+mod origin_tests;
+mod origins;
 mod references;
 mod shapes;
 mod source_line;
+mod stand_ins;
 mod store_log;
 mod user_text;
 #[cfg(test)]
@@ -30,20 +36,26 @@ pub(crate) use self::detect::is_secret_name;
 pub(crate) use self::digests::{
     RecordFilter, TIME_MARK, digest, digests_in, is_generated, keep_distinct,
 };
+pub(crate) use self::dumps::register_dump;
 use self::known::Scope;
 pub(crate) use self::known::{protect_identifiers, protect_plain_name, register};
+pub(crate) use self::origins::{
+    conceal_imported_text, conceals_imported_text, protect_name, register_origin, without_labels,
+};
 pub(crate) use self::references::{
-    externalize, inherit_variable, literal_parts, register_process, resolve_references,
-    unresolved_references,
+    externalize, inherit_variable, inherited_values, literal_parts, register_process,
+    resolve_references, unresolved_references,
 };
 pub(crate) use self::source_line::SourceLine;
+pub(crate) use self::stand_ins::{show_column, show_path};
 pub(crate) use self::store_log::StoreLogFilter;
 pub(crate) use self::user_text::{
-    is_user_word, redact_broker_log, redact_log, redact_stored, register_arguments, register_path,
-    register_response, register_sample, register_variable, show_column,
+    is_user_word, redact_broker_log, redact_log, redact_statement, redact_stored,
+    register_arguments, register_inherited, register_path, register_response, register_sample,
+    register_variable,
 };
 
-const MASK: &str = "***";
+pub(crate) const MASK: &str = "***";
 /// A pattern must not match this: event ids are not secret, and the checks depend on them.
 const SAMPLE_EVENT_ID: &str = "e-0001";
 

@@ -5,6 +5,7 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
 use crate::completion::limits::ERROR_WORDS;
+use crate::evidence::secrets::without_labels;
 
 /// A line with such a level may count errors, but does not report one.
 const ROUTINE_LEVELS: [&str; 3] = ["info", "debug", "trace"];
@@ -17,7 +18,7 @@ const MAX_LINE_CHARS: usize = 300;
 
 /// The words of a line without its times, ids and counters, so that repetitions are equal.
 pub(super) fn shape_of(line: &str) -> String {
-    crate::process::command_name::stable_words(line).to_lowercase()
+    crate::process::command_name::stable_words(&without_labels(line)).to_lowercase()
 }
 
 fn is_routine(shape: &str) -> bool {

@@ -10,7 +10,7 @@ use crate::effects::rows::from_fields;
 use crate::env::EnvError;
 use crate::evidence::event::Event;
 use crate::evidence::event::query::QueryResult;
-use crate::evidence::secrets::{redact_log, redact_stored, show_column};
+use crate::evidence::secrets::{redact_log, redact_stored, show_column, show_path};
 use crate::names::Cause;
 
 const MAX_SHOWN_ROWS: usize = 5;
@@ -78,7 +78,7 @@ fn add_row(spec: &StateSpec, row: QueriedRow, result: &mut QueryResult) {
     }
     let mut shown = Vec::new();
     for (path, value) in fields.iter().take(MAX_SHOWN_FIELDS) {
-        shown.push(format!("{}={}", show_column("", path), show_column(path, value)));
+        shown.push(format!("{}={}", show_path(path), show_column(path, value)));
     }
     if fields.len() > MAX_SHOWN_FIELDS {
         shown.push(String::from("…"));

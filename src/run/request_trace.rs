@@ -14,7 +14,7 @@ use super::workload;
 use crate::effects::http::Call;
 use crate::evidence::event::trace::{PrintedOutput, RequestTarget, TracedRequest};
 use crate::evidence::event::{Event, Process};
-use crate::evidence::secrets::redact_log;
+use crate::evidence::secrets::redact_statement;
 use crate::faults::target::Progress;
 use crate::names::ServerKind;
 use crate::names::interaction::Operation;
@@ -138,7 +138,7 @@ pub(super) fn note_frame(
     }
     let Some(first) = accesses.first() else { return };
     let text = match &meaning.sql {
-        Some(sql) => redact_log(&sql.without_values()).into_owned(),
+        Some(sql) => redact_statement(&sql.without_values()).into_owned(),
         // The rows of a COPY follow their statement.
         None => format!("{} {}", first.method, first.object),
     };
@@ -156,7 +156,7 @@ pub(super) fn note_store_frame(
     requests.retain(|one| one.side != Side::Response && one.operation != Operation::Commit);
     let Some(first) = requests.first() else { return };
     let text = match &meaning.statement {
-        Some(statement) => format!("{server}: {}", redact_log(statement)),
+        Some(statement) => format!("{server}: {}", redact_statement(statement)),
         None => format!("{server}: {} {}", first.method, first.object),
     };
     let events = requests.iter().flat_map(|request| &request.events);

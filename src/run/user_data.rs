@@ -115,7 +115,7 @@ pub(super) fn learn_from_burst(
     let end_ms = now_ms();
     let disclosure =
         Disclosure { spec, references, originals, start_ms: end_ms, end_ms, is_control: false };
-    disclose(&disclosure, &mut tables);
+    disclose(unit, &disclosure, &mut tables);
     Some(spec.learn_from(&to_burst(unit, tables.iter().collect(), references)))
 }
 
@@ -138,12 +138,12 @@ pub(super) fn record_tables(context: &UnitContext, mut tables: Vec<Table>, start
             is_control: matches!(context.unit.kind, UnitKind::Control(_)),
         };
         disclosure.add_missing_tables(&mut tables);
-        disclose(&disclosure, &mut tables);
+        disclose(unit, &disclosure, &mut tables);
         // Those values show what depends on batching, and the rest is then compared once more.
         if context.unit.is_burst() {
             let burst = to_burst(&context.unit, tables.iter().collect(), [first, second]);
             let learned = spec.learn_from(&burst);
-            disclose(&Disclosure { spec: &learned, ..disclosure }, &mut tables);
+            disclose(unit, &Disclosure { spec: &learned, ..disclosure }, &mut tables);
         }
     }
     if unit.is_serial() || unit.may_need_witnesses() {
@@ -171,10 +171,13 @@ pub(super) fn disclose_digests(digests: &BTreeSet<String>) -> BTreeMap<String, S
         .collect()
 }
 
-fn disclose(disclosure: &Disclosure<'_>, tables: &mut [Table]) {
+fn disclose(unit: &Unit, disclosure: &Disclosure<'_>, tables: &mut [Table]) {
+    // Only the rules of a burst read the numbers in a text.
+    let event_count = if unit.is_burst() { unit.good_events() as usize } else { 0 };
     for table in tables {
         let needed = disclosure.needed_values(table);
         table.disclosed.extend(needed);
+        table.shapes = disclosure.shapes(table, event_count);
     }
 }
 

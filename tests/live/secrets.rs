@@ -1,6 +1,7 @@
 //! Checks that a consumer receives its secrets, and that no output of the run contains them or its
 //! other data.
 
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use super::binary::{run, run_with_env};
@@ -52,11 +53,12 @@ fn the_output_of_try_has_only_the_rows_that_a_finding_shows() {
     arguments.extend(["--reset", "true -a CANARYredis7Hq2 -pCANARYmysql3Lm9"]);
     arguments.extend(["--migrate", "true CANARYmigrate6Wd1"]);
     arguments.extend(options.split(' '));
-    let output = run_with_python(&arguments, &[("GITHUB_TOKEN", "CANARYinherit0Pz4Qs8")]);
+    let inherited = [("GITHUB_TOKEN", "CANARYinherit0Pz4Qs8"), ("SHOP_SALT", "CANARYsalt4Be8")];
+    let output = run_with_python(&arguments, &inherited);
     output.expect_exit_code(1);
     let out = directory.path().join("out");
     let all_text = read_recursively(&out) + &output.stdout + &output.stderr;
-    for private in ["CANARY", "4111111111111111"] {
+    for private in ["CANARY", "4111111111111111", "Zoë", "QUILL"] {
         assert_eq!(all_text.lines().find(|line| line.contains(private)), None);
     }
     let log = read_recursively(&out.join("logs"));
@@ -64,9 +66,15 @@ fn the_output_of_try_has_only_the_rows_that_a_finding_shows() {
     assert!(!encoded.is_empty());
     assert!(encoded.iter().all(|line| *line == "encoded *** *** *** *** ***"), "{encoded:?}");
     assert!(log.contains("invalid input syntax for type integer: ***"));
+    assert!(log.contains("booked ('<sample 1: customer> k-2', '<table teams: name #"));
     // The duplicated row is shown, and those of the other customers are not.
-    assert!(all_text.contains("customer=Zoë k-2"), "{}", output.stdout);
-    assert!(!all_text.contains("Zoë k-3"));
+    for shown in ["customer=<sample 1: customer> k-2", "team=<table teams: name #"] {
+        assert!(all_text.contains(shown), "{}", output.stdout);
+    }
+    assert!(!all_text.contains("customer=<sample 1: customer> k-3"));
+    let suite = directory.path().join("try.yaml").metadata().expect("a suite");
+    assert_eq!(suite.permissions().mode() & 0o077, 0);
+    assert!(directory.path().join(".gitignore").is_file());
     assert_eq!(output.stderr.matches("the output directory holds").count(), 1);
     assert!(output.stdout.lines().count() <= 39, "{}", output.stdout);
 

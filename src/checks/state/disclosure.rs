@@ -3,6 +3,7 @@
 //! Rows are stored as digests, which is enough to find those that differ. A unit's table then lists
 //! the originals of the digests that its comparison needs, including those in the fault-free runs:
 //! times that vary, and the values that a finding shows. Judging puts them back before it compares.
+//! If the run has imported data, labels stand for their text.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,12 +11,13 @@ use super::changes::RowChange;
 use super::mask::ColumnMask;
 use super::times::{RunPeriod, TimedValue, keep_only_times};
 use super::versions::version_among;
-use super::{StateSpec, data_keys, recorded_tables, rows, unfinished_reason};
+use super::{StateSpec, data_keys, recorded_tables, rows, text_shapes, unfinished_reason};
 use crate::checks::finding::MAX_LISTED;
 use crate::evidence::History;
-use crate::evidence::event::table::{Table, TableKind};
+use crate::evidence::event::table::{Table, TableKind, TextShapes};
 use crate::evidence::secrets::{
-    TIME_MARK, digest, digests_in, is_generated, is_secret_name, show_column,
+    MASK, TIME_MARK, conceals_imported_text, digest, digests_in, is_generated, is_secret_name,
+    show_column,
 };
 use crate::names::setting_names::SettingNames;
 
@@ -112,14 +114,41 @@ impl Disclosure<'_> {
         {
             return BTreeMap::new();
         }
-        let mut needed = self.varying_times(&versions);
+        let mask = ColumnMask::of(&versions[1], &versions[2], &self.spec.ignore);
+        let mut needed = self.varying_times(&mask, &versions);
         versions[0].disclosed.clone_from(&needed);
         restore(&mut versions);
         for concealed in self.shown_digests(&versions) {
             let Some(original) = self.original(&concealed) else { continue };
-            needed.insert(concealed, original.show());
+            // A label could not be compared with the other times of its column.
+            let is_compared_time = concealed.ends_with(TIME_MARK)
+                && conceals_imported_text()
+                && mask.varying_columns().any(|column| column == original.column);
+            let shown = if is_compared_time {
+                keep_only_times(&original.value, self.period())
+            } else {
+                original.show()
+            };
+            needed.insert(concealed, shown);
         }
         needed
+    }
+
+    /// Describes the text that a table discloses. `None` if that text is readable.
+    pub(crate) fn shapes(&self, table: &Table, event_count: usize) -> Option<Box<TextShapes>> {
+        if !conceals_imported_text() {
+            return None;
+        }
+        let mut originals = BTreeMap::new();
+        for (concealed, shown) in &table.disclosed {
+            let Some(original) = self.original(concealed) else { continue };
+            let is_time = concealed.ends_with(TIME_MARK) && !shown.contains('<');
+            let is_number = shown.parse::<f64>().is_ok();
+            if !is_time && !is_number && !shown.contains(MASK) {
+                originals.insert(shown.as_str(), original.value.as_str());
+            }
+        }
+        (!originals.is_empty()).then(|| Box::new(text_shapes::describe(&originals, event_count)))
     }
 
     fn original(&self, concealed: &str) -> Option<&Original> {
@@ -131,8 +160,7 @@ impl Disclosure<'_> {
     }
 
     /// The times that are compared with a tolerance. One that is the same in all runs needs none.
-    fn varying_times(&self, versions: &[Table; 3]) -> BTreeMap<String, String> {
-        let mask = ColumnMask::of(&versions[1], &versions[2], &self.spec.ignore);
+    fn varying_times(&self, mask: &ColumnMask, versions: &[Table; 3]) -> BTreeMap<String, String> {
         let mut times = BTreeMap::new();
         for column in mask.varying_columns() {
             let by_version = versions.each_ref().map(|table| timed_digests(table, column));

@@ -5,6 +5,7 @@ use super::tests::{history_from, planned_seventh_event, table};
 use super::*;
 use crate::checks::Finding;
 use crate::checks::FindingResult::{Holds, Violated};
+use crate::evidence::secrets::{conceal_imported_text, register_origin};
 
 /// 2026-12-26T12:00:00Z, when a run and its first reference start.
 const START_MS: i64 = 1_798_286_400_000;
@@ -40,6 +41,7 @@ pub(super) fn store(mut tables: [Table; 3], is_control: bool) -> [Table; 3] {
     };
     let disclosed = disclosure.needed_values(&tables[0]);
     tables[0].disclosed = disclosed;
+    tables[0].shapes = disclosure.shapes(&tables[0], 0);
     tables
 }
 
@@ -81,6 +83,25 @@ fn findings_are_the_same_and_other_values_stay_concealed() {
         for private in ["PRIVATE", "9999.5", "1987-06"] {
             assert!(!as_text(&stored).contains(private), "{private} for {run}");
         }
+    }
+}
+
+#[test]
+fn labels_stand_for_all_text_and_change_no_result() {
+    register_origin(7, "value", r#"{"mail": "PRIVATE@example.test"}"#);
+    conceal_imported_text();
+    let row = "order=e-0007 mail=PRIVATE@example.test seed=PRIVATEseed sum=331";
+    let duplicated = format!("{row},{row}");
+    let changed = row.replace("PRIVATEseed", "PRIVATEother");
+    for (run, text) in [(&duplicated, "mail=<sample 7: mail>, order=e-0007"), (&changed, "<text #")]
+    {
+        let readable = tables([run.as_str(), row, row]);
+        let stored = store(readable.clone(), false);
+        let (finding, events) = compare(&stored);
+        assert_eq!(finding.result, Violated);
+        assert_eq!(events.duplicated, compare(&readable).1.duplicated);
+        assert!(finding.observed.contains(text), "{}", finding.observed);
+        assert!(stored[0].shapes.is_some() && !as_text(&stored).contains("PRIVATE"));
     }
 }
 

@@ -57,6 +57,7 @@ mod standstill;
 mod table_topics;
 #[cfg(test)]
 mod tests;
+mod text_shapes;
 mod timed_columns;
 mod times;
 mod topics;

@@ -91,8 +91,14 @@ impl DatabaseSettings {
             variables.extend(server.service.build.iter().flat_map(Build::arguments));
             register_process(&[], &variables);
             register(&server.value_of(PASSWORD_VARIABLES).unwrap_or_default());
+            files::register_seeds(&server.files);
         }
     }
+}
+
+/// For a dependency that runs as the project declares it, such as MySQL.
+pub(super) fn register_seeds(project: &Project, service: &Service) {
+    files::register_seeds(&mounted_files(project, service));
 }
 
 impl PostgresService {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::broker::BrokerSettings;
-use super::database::DatabaseSettings;
+use super::database::{DatabaseSettings, register_seeds};
 use super::error::ComposeError;
 use super::files::missing_override;
 use super::host_ports::{self, HostPort};
@@ -259,7 +259,7 @@ impl Stack {
         self.project.host_names(service)
     }
 
-    /// Keeps the values of all variables, build arguments and secrets out of logs and reports.
+    /// Keeps all variables, build arguments, secrets and seed data out of logs and reports.
     pub(super) fn register_secrets(&self) {
         for service in self.started() {
             let command: Vec<String> = service.arguments().map(String::from).collect();
@@ -274,6 +274,7 @@ impl Stack {
             let secrets = builds.iter().flat_map(|build| &build.secrets).chain(&service.secrets);
             let sources = secrets.filter_map(|secret| self.project.secrets.get(&secret.source));
             sources.for_each(register_secret);
+            register_seeds(&self.project, service);
         }
         if let Some(database) = &self.database {
             database.register_secrets();

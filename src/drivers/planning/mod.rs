@@ -7,6 +7,7 @@ pub(crate) mod cluster;
 pub(crate) mod defaults;
 pub(super) mod generated;
 pub(crate) mod pin;
+mod private_data;
 pub(crate) mod secrets;
 pub(crate) mod selection;
 pub(crate) mod server_config;

@@ -102,6 +102,7 @@ pub(crate) fn externalize(mut plan: Plan) -> Plan {
         unit.workers.keys().chain(unit.topology.destinations.keys()).chain([&unit.id])
     });
     secrets::protect_identifiers(names.chain(plan.cells.iter().map(|cell| &cell.id)).cloned());
+    super::private_data::register(&plan);
     let mut registered = BTreeSet::new();
     for program in programs(&mut plan) {
         let reference = program.inputs_reference();

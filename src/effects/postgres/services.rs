@@ -15,6 +15,7 @@ use super::{
 };
 use crate::env::EnvError;
 use crate::evidence::event::Process;
+use crate::evidence::secrets::redact_log;
 
 /// Installed in the unit's schema, in this order, when the first service needs it.
 const SERVICE_AUDIT_SQL: [&str; 5] = [
@@ -376,7 +377,9 @@ fn error_with_line(file: &str, statement: &Statement, error: &sqlx::Error) -> En
         _ => 0,
     };
     let line = statement.line + statement.sql.chars().take(offset).filter(|c| *c == '\n').count();
-    let mut message = pg_error.map_or_else(|| error.to_string(), |e| e.message().to_owned());
+    let message = pg_error.map_or_else(|| error.to_string(), |e| e.message().to_owned());
+    // It can quote a value of a dump.
+    let mut message = redact_log(&message).into_owned();
     message.extend(pg_error.and_then(remedy).map(|remedy| format!("; {remedy}")));
     EnvError::new(format!("{file}:{line}"), message)
 }

@@ -45,6 +45,34 @@ pub struct Table {
     /// The readable values that judging needs, by their digest in this run or the fault-free runs.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) disclosed: BTreeMap<String, String>,
+    /// Set if labels stand for the text in `disclosed`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) shapes: Option<Box<TextShapes>>,
+}
+
+/// The shape of each disclosed text, by its shown form.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(crate) struct TextShapes(pub(crate) BTreeMap<String, TextShape>);
+
+/// The properties of a concealed text that judging needs.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TextShape {
+    pub(crate) is_word: bool,
+    /// For a word, the shown forms of the other words that it contains.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) parts: BTreeSet<String>,
+    /// If each number in it can count events, those numbers with a pseudonym for each text between.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) numbered: Option<String>,
+}
+
+impl TextShape {
+    /// Whether a readable value looks like a status.
+    pub(crate) fn is_word(value: &str) -> bool {
+        value.chars().all(|one| one.is_alphabetic() || one == '_')
+    }
 }
 
 /// What a table of a key-value store is for, other than effects.
@@ -137,6 +165,11 @@ impl Table {
     pub(crate) fn stored_rows_mut(&mut self) -> impl Iterator<Item = &mut Row> {
         let removed = self.seed.iter_mut().flat_map(|seed| &mut seed.removed);
         self.rows.iter_mut().flatten().chain(removed).chain(&mut self.totals)
+    }
+
+    /// `None` if the value is readable or a digest.
+    pub(crate) fn shape_of(&self, shown: &str) -> Option<&TextShape> {
+        self.shapes.as_ref()?.0.get(shown)
     }
 
     pub(crate) fn label(&self) -> String {

@@ -50,7 +50,12 @@ pub(crate) fn keep_distinct(original: &str, shown: &str) -> String {
     if shown == original {
         return shown.to_owned();
     }
-    format!("{} {shown}", &digest("", original)[..=HEX_DIGITS / 2])
+    format!("{} {shown}", short_digest(original))
+}
+
+/// `#` and 8 hex digits, which tell apart the few values that a report shows.
+pub(super) fn short_digest(text: &str) -> String {
+    digest("", text)[..=HEX_DIGITS / 2].to_owned()
 }
 
 /// Whether the runner made this value: an event id such as `e-0007`, or a key such as `k-2`.

@@ -16,7 +16,7 @@ use super::known::MIN_BYTES;
 const MAX_LAYERS: usize = 3;
 
 /// Returns the ranges of the values in plain text.
-type Search<'a> = &'a dyn Fn(&str) -> Vec<Range<usize>>;
+pub(super) type Search<'a> = &'a dyn Fn(&str) -> Vec<Range<usize>>;
 type Unescape = fn(&str) -> Option<String>;
 
 /// Each is undone separately, because a value can contain the escapes of another one.

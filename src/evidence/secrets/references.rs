@@ -33,6 +33,11 @@ pub(crate) fn inherit_variable(name: String, value: String) {
     variables().inherited.insert(name, value);
 }
 
+/// The values of the environment at startup.
+pub(crate) fn inherited_values() -> Vec<String> {
+    variables().inherited.values().cloned().collect()
+}
+
 /// Each `{placeholder}`, `{http:NAME}`, `{setup:FIELD}` and `{env:NAME}`, without its braces.
 fn placeholders(text: &str) -> impl Iterator<Item = (&str, Range<usize>)> {
     text.match_indices('{').filter_map(move |(open, _)| {

@@ -16,8 +16,11 @@ use regex::Regex;
 
 use super::colours::redact_coloured;
 use super::known::{self, Scope};
+use super::origins::{self, Dictionary};
 use super::references::literal_parts;
-use super::{MASK, detect, encoded, keep_distinct, mask_ranges, redact, register, shapes};
+use super::{
+    MASK, detect, encoded, keep_distinct, mask_ranges, merge_ranges, redact, register, shapes,
+};
 
 /// Text of this length does not occur by chance, even if it has only plain words.
 const LONG_BYTES: usize = 16;
@@ -29,6 +32,15 @@ const MAX_RESPONSE_STRINGS: usize = 1000;
 const CREDENTIAL_WORDS: &str = "passw secret token credential cookie webhook dsn signature";
 /// The last words of names whose values are credentials even if they are short numbers.
 const CODE_WORDS: &str = "pin cvv cvc otp ssn iban salt";
+/// An HTTP client may log only the path of a URL.
+const URL_SEPARATORS: [char; 6] = ['/', '?', '&', '=', '@', ' '];
+/// A list or a document is logged in parts too.
+const LIST_SEPARATORS: [char; 3] = [',', ';', '\n'];
+
+/// A JSON string, and the colon that makes it a key.
+pub(super) static QUOTED_STRING: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r#"("(?:[^"\\]|\\.)*")\s*(?<colon>:)?"#).expect("a constant pattern")
+});
 
 #[derive(Default)]
 struct Registered {
@@ -36,6 +48,13 @@ struct Registered {
     samples: RwLock<PrivateValues>,
     /// The values of both kinds that are too ordinary to search for, in lower case.
     plain: RwLock<BTreeSet<String>>,
+    /// The variables that a service gets from the shell or from its `.env` file.
+    inherited: RwLock<PrivateValues>,
+    dictionary: RwLock<Dictionary>,
+}
+
+pub(super) fn dictionary() -> &'static RwLock<Dictionary> {
+    &registered().dictionary
 }
 
 #[cfg(not(test))]
@@ -59,9 +78,13 @@ struct PrivateValues {
     search: OnceLock<Option<AhoCorasick>>,
 }
 
+fn is_searchable(value: &str) -> bool {
+    detect::is_distinctive(value) || value.len() >= LONG_BYTES
+}
+
 fn add(list: &RwLock<PrivateValues>, value: &str) {
     let value = value.trim();
-    if detect::is_distinctive(value) || value.len() >= LONG_BYTES {
+    if is_searchable(value) {
         let mut list = list.write();
         let has_room = list.bytes + value.len() <= MAX_SEARCHED_BYTES;
         if has_room && list.values.insert(value.to_owned()) {
@@ -83,7 +106,7 @@ fn add_distinctive<'a>(list: &RwLock<PrivateValues>, parts: impl IntoIterator<It
 /// Whether a word in lower case is a value from a variable or a sample, however ordinary.
 pub(crate) fn is_user_word(word: &str) -> bool {
     let is_plain = registered().plain.read().contains(word);
-    is_plain || redact_log(word) != word
+    is_plain || redact_statement(word) != word
 }
 
 fn find(list: &RwLock<PrivateValues>, text: &str) -> Vec<Range<usize>> {
@@ -103,13 +126,30 @@ pub(crate) fn register_variable(value: &str) {
     }
     for part in literal_parts(value) {
         add(&registered().variables, part);
-        // An HTTP client may log only the path of a URL.
-        for piece in part.split(['/', '?', '&', '=', '@', ' ']) {
+        for piece in part.split(URL_SEPARATORS) {
             add(&registered().variables, piece);
         }
-        // A list or a document is logged in parts too.
-        add_distinctive(&registered().samples, part.split([',', ';', '\n']));
+        add_distinctive(&registered().samples, part.split(LIST_SEPARATORS));
         add_distinctive(&registered().samples, strings_of(part).iter().map(String::as_str));
+    }
+}
+
+/// Like [`register_variable`], for a value that the user did not choose for the test. It can be
+/// the name of a branch or a repository, so its parts stay readable if a protected name has them.
+pub(crate) fn register_inherited(value: &str) {
+    let top_folder = value.strip_prefix('/').and_then(|rest| rest.split(['/', ':']).next());
+    // A secret in Base64 can start with a slash too.
+    let is_path = top_folder.is_some_and(|folder| Path::new("/").join(folder).exists());
+    if is_path || Path::new(value).exists() {
+        return;
+    }
+    let strings = strings_of(value);
+    let items = value.split(LIST_SEPARATORS).chain(strings.iter().map(String::as_str));
+    let distinctive = items.filter(|item| detect::is_distinctive(item.trim()));
+    for part in value.split(URL_SEPARATORS).chain([value]).chain(distinctive).map(str::trim) {
+        if is_searchable(part) && !origins::is_part_of_name(part) {
+            add(&registered().inherited, part);
+        }
     }
 }
 
@@ -210,14 +250,11 @@ pub(crate) fn register_sample(name: &str, template: &str) {
 /// The string values in a template, as written and unescaped, or else the whole template. It need
 /// not be valid JSON, because a placeholder can stand for a number.
 fn strings_of(template: &str) -> Vec<String> {
-    static STRING: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r#"("(?:[^"\\]|\\.)*")\s*(?<colon>:)?"#).expect("a constant pattern")
-    });
     if !template.contains('"') {
         return vec![template.to_owned()];
     }
     let mut strings = Vec::new();
-    for found in STRING.captures_iter(template) {
+    for found in QUOTED_STRING.captures_iter(template) {
         let quoted = &found[1];
         let is_address = quoted.trim_start_matches(['"', '@']).contains('@');
         if found.name("colon").is_some() && !is_address {
@@ -233,11 +270,35 @@ fn strings_of(template: &str) -> Vec<String> {
     strings
 }
 
-/// Redacts a line of a service's or a store's log.
+/// Redacts a line of a service's or a store's log. Imported text is shown by its origin.
 pub(crate) fn redact_log(text: &str) -> Cow<'_, str> {
-    redact_coloured(text, |text| {
-        redact_with_encoded(text, &[&registered().variables, &registered().samples])
-    })
+    redact_coloured(text, label_and_redact)
+}
+
+fn label_and_redact(text: &str) -> Cow<'_, str> {
+    let Registered { variables, samples, inherited, .. } = registered();
+    let search = |plain: &str| {
+        [find_all(plain, &[variables, samples, inherited]), origins::find(plain)].concat()
+    };
+    let redacted = redact(text);
+    let ranges = merge_ranges(find_with_encoded(&redacted, &search));
+    if ranges.is_empty() {
+        return redacted;
+    }
+    let mut labelled = String::new();
+    let mut copied_up_to = 0;
+    for range in ranges {
+        let label = origins::label(&redacted[range.clone()]);
+        labelled.extend([&redacted[copied_up_to..range.start], label.as_deref().unwrap_or(MASK)]);
+        copied_up_to = range.end;
+    }
+    Cow::Owned(labelled + &redacted[copied_up_to..])
+}
+
+/// Redacts a statement that has no values. Checks compare its words, so neither a word of a sample
+/// nor the runner's environment may change them.
+pub(crate) fn redact_statement(text: &str) -> Cow<'_, str> {
+    redact_with_encoded(text, &[&registered().variables, &registered().samples])
 }
 
 /// A broker logs many lines but no messages, so nothing is decoded.
@@ -247,35 +308,33 @@ pub(crate) fn redact_broker_log(text: &str) -> Cow<'_, str> {
     })
 }
 
-/// Redacts the credentials in a stored value. The rest of a sample stays, to explain a failure.
+/// Redacts the credentials in a stored value. The rest of a sample stays until the value is shown.
 pub(crate) fn redact_stored(value: &str) -> Cow<'_, str> {
-    redact_with(value, &[&registered().variables])
+    redact_with(value, &[&registered().variables, &registered().inherited])
 }
 
 fn redact_with_encoded<'a>(text: &'a str, lists: &[&RwLock<PrivateValues>]) -> Cow<'a, str> {
-    let search = |decoded: &str| {
-        let mut ranges = known::find(decoded, Scope::All);
-        ranges.extend(lists.iter().flat_map(|list| find(list, decoded)));
-        ranges
-    };
     // As in `redact_with`, names must be read before anything masks them.
     let redacted = redact(text);
-    let mut ranges = encoded::find(&redacted, &search);
-    ranges.extend(find_plain(&redacted, lists));
+    let ranges = find_with_encoded(&redacted, &|plain| find_all(plain, lists));
     mask_further(redacted, ranges)
+}
+
+fn find_with_encoded(text: &str, search: encoded::Search<'_>) -> Vec<Range<usize>> {
+    let search_decoded =
+        |decoded: &str| [known::find(decoded, Scope::All), search(decoded)].concat();
+    [encoded::find(text, &search_decoded), shapes::find(text), search(text)].concat()
 }
 
 fn redact_with<'a>(text: &'a str, lists: &[&RwLock<PrivateValues>]) -> Cow<'a, str> {
     // This comes first, because it needs the names and whole values that the rest could mask.
     let redacted = redact(text);
-    let ranges = find_plain(&redacted, lists);
+    let ranges = [shapes::find(&redacted), find_all(&redacted, lists)].concat();
     mask_further(redacted, ranges)
 }
 
-fn find_plain(text: &str, lists: &[&RwLock<PrivateValues>]) -> Vec<Range<usize>> {
-    let mut ranges = shapes::find(text);
-    ranges.extend(lists.iter().flat_map(|list| find(list, text)));
-    ranges
+fn find_all(text: &str, lists: &[&RwLock<PrivateValues>]) -> Vec<Range<usize>> {
+    lists.iter().flat_map(|list| find(list, text)).collect()
 }
 
 fn mask_further(redacted: Cow<'_, str>, ranges: Vec<Range<usize>>) -> Cow<'_, str> {
@@ -285,8 +344,8 @@ fn mask_further(redacted: Cow<'_, str>, ranges: Vec<Range<usize>>) -> Cow<'_, st
     Cow::Owned(mask_ranges(&redacted, ranges).into_owned())
 }
 
-/// A column's value as a finding shows it. Different values stay different.
-pub(crate) fn show_column(column: &str, value: &str) -> String {
+/// Different values stay different.
+pub(super) fn show_without_credentials(column: &str, value: &str) -> String {
     let name = column.to_ascii_lowercase();
     let last_word = name.rsplit(['_', '-', '.']).next().unwrap_or_default();
     let is_number = value.parse::<f64>().is_ok();
@@ -296,13 +355,14 @@ pub(crate) fn show_column(column: &str, value: &str) -> String {
     let shown = if is_credential {
         Cow::Borrowed(MASK)
     } else {
-        redact_with_encoded(value, &[&registered().variables])
+        redact_with_encoded(value, &[&registered().variables, &registered().inherited])
     };
     keep_distinct(value, &shown)
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::show_column;
     use super::*;
 
     #[test]

@@ -6,8 +6,10 @@ use super::step::{ChangeKind, Step, count_effects};
 use super::trace::is_newer;
 use crate::checks::queries::source_positions;
 use crate::checks::state::changes::RowChange;
+use crate::checks::state::recorded_tables;
+use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::event::table::TableKind;
+use crate::evidence::event::table::{TableKind, TextShape};
 use crate::names::interaction::Operation;
 
 pub(super) fn cause(case: &Case<'_>) -> Option<LikelyCause> {
@@ -76,8 +78,7 @@ pub(super) fn has_old_value(case: &Case<'_>) -> bool {
     let version = so_far.len() as i128;
     case.rows.iter().any(|row| {
         let RowChange::Value { key, expected, actual, owners, .. } = row else { return false };
-        let is_word = |value: &str| value.chars().all(|one| one.is_alphabetic() || one == '_');
-        let is_replaced = is_word(actual) && is_word(expected) && !actual.contains(expected);
+        let is_replaced = is_another_word(case.trace.history, expected, actual);
         let is_amount = planned.amount.is_some_and(|amount| *actual == amount.to_string());
         let is_snapshot = match (actual.parse::<i128>(), expected.parse::<i128>()) {
             (Ok(actual), Ok(expected)) => actual < expected && [sum, version].contains(&actual),
@@ -87,6 +88,21 @@ pub(super) fn has_old_value(case: &Case<'_>) -> bool {
             || key.split([',', ' ', ':']).any(|part| part == planned.key);
         actual == case.event || is_own_row && (is_amount || is_replaced || is_snapshot)
     })
+}
+
+/// Whether one word has replaced another, and was not appended to it. Either can be a label.
+fn is_another_word(history: &History, expected: &str, actual: &str) -> bool {
+    let shapes_of = |value: &str| {
+        Vec::from_iter(recorded_tables(history).filter_map(|table| table.shape_of(value)))
+    };
+    let is_word = |value: &str| {
+        shapes_of(value).first().map_or_else(|| TextShape::is_word(value), |shape| shape.is_word)
+    };
+    let is_appended = match shapes_of(actual).as_slice() {
+        [] => actual.contains(expected),
+        shapes => shapes.iter().any(|shape| shape.parts.contains(expected)),
+    };
+    is_word(actual) && is_word(expected) && !is_appended
 }
 
 /// Each process had begun before either committed.

@@ -23,7 +23,8 @@ fn a_redelivery_that_changes_a_probed_total_and_a_reply_fails() {
     for expected in [
         "probe totals.cents for k-2",
         "off by the amount of e-0007",
-        "value.status=duplicate}, expected 0",
+        "value.status=<text #",
+        ">}, expected 0",
         "commits inside the store of probe totals were not targeted",
     ] {
         assert!(reason.contains(expected), "{reason}");

@@ -75,9 +75,18 @@ fn is_readable(value: &str) -> bool {
     digests_in(value).next().is_none()
 }
 
+/// The value, or one with the same numbers if it is a label. The numbers of a label mean nothing.
+fn with_own_numbers<'a>(versions: &'a Versions<'_>, value: &'a str) -> &'a str {
+    match versions.table.shape_of(value) {
+        Some(shape) => shape.numbered.as_deref().unwrap_or_default(),
+        None => value,
+    }
+}
+
 /// Whether each number in a value can count events: a size, an offset or the number of a batch.
 fn is_position(versions: &Versions<'_>, value: &str) -> bool {
     let events = versions.burst.event_count;
+    let value = with_own_numbers(versions, value);
     let is_fraction = value.contains('.') && value.parse::<f64>().is_ok();
     let mut numbers = value.split(|c: char| !c.is_ascii_digit()).filter(|part| !part.is_empty());
     value.contains(|c: char| c.is_ascii_digit())
@@ -88,9 +97,10 @@ fn is_position(versions: &Versions<'_>, value: &str) -> bool {
 
 /// In a serial run, the size of a batch is always the same, and its number or offset never is.
 fn is_batch_label(versions: &Versions<'_>, column: &String, change: &Change<'_>) -> bool {
-    let Change { expected, actual, .. } = *change;
+    let values = [change.expected, change.actual];
+    let [expected, actual] = values.map(|value| with_own_numbers(versions, value));
     let without_digits = |value: &str| value.replace(|c: char| c.is_ascii_digit(), "");
-    if ![expected, actual].iter().all(|value| is_position(versions, value))
+    if !values.iter().all(|value| is_position(versions, value))
         || without_digits(expected) != without_digits(actual)
     {
         return false;

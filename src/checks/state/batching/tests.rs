@@ -1,11 +1,15 @@
 //! Bursts of services that batch, correctly or not. Events 1 and 3 have one key, and 2 another.
 
+use std::collections::BTreeMap;
+
 use super::super::tests::{history_from, table};
+use super::super::text_shapes;
 use super::super::totals::add_totals;
 use super::*;
 use crate::checks::FindingResult::{self, Holds, Violated};
 use crate::evidence::event::footprint::Footprint;
 use crate::evidence::event::{Event, PlannedEvent};
+use crate::evidence::secrets::is_generated;
 use crate::names::setting_names::SettingNames;
 
 const PAYMENTS: &str = "o=e-0001 by=1,o=e-0002 by=2,o=e-0003 by=3";
@@ -48,7 +52,26 @@ fn judge([serial, burst, run]: [Table; 3]) -> FindingResult {
 }
 
 fn judge_burst(serial: &str, burst: &str) -> FindingResult {
-    judge([serial, burst, burst].map(|rows| owned("t", rows)))
+    let tables = [serial, burst, burst].map(|rows| owned("t", rows));
+    let result = judge(tables.clone());
+    assert_eq!(judge(with_labels(tables)), result, "with labels: {burst}");
+    result
+}
+
+/// The tables as a run with samples discloses them. These labels have a small number.
+fn with_labels(mut tables: [Table; 3]) -> [Table; 3] {
+    let mut labels: BTreeMap<String, String> = BTreeMap::new();
+    for row in tables.iter_mut().flat_map(Table::stored_rows_mut) {
+        for value in row.values.values_mut() {
+            if value.parse::<f64>().is_err() && !is_generated(value) {
+                let next = format!("<sample {}: c>", labels.len());
+                *value = labels.entry(value.clone()).or_insert(next).clone();
+            }
+        }
+    }
+    let originals = labels.iter().map(|(value, label)| (label.as_str(), value.as_str()));
+    tables[1].shapes = Some(Box::new(text_shapes::describe(&originals.collect(), 3)));
+    tables
 }
 
 fn with_column(values: [&str; 3]) -> String {

@@ -1,16 +1,21 @@
 //! The files that a PostgreSQL service mounts: init scripts, their data, settings and secrets.
 
-use std::collections::BTreeMap;
-use std::io;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::{self, Read};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use crate::containers::compose::mounts::file_mounts;
 use crate::containers::compose::project::{Project, Service, Volume};
+use crate::env::round::PerRound;
+use crate::evidence::secrets::register_dump;
 use crate::process::container::upload::{Content, Entry};
 use crate::user_file::{self, FileKind};
 
 const INIT_FOLDER: &str = "/docker-entrypoint-initdb.d";
+/// The values in this much of a script already fill the search.
+const MAX_SEED_BYTES: u64 = 64 << 20;
 const DEFAULT_DATA_FOLDER: &str = "/var/lib/postgresql/data";
 /// These hold the state of the user's own server, or describe the host.
 const SKIPPED_TARGETS: [&str; 9] = [
@@ -86,6 +91,20 @@ pub(super) fn init_files(files: &MountedFiles) -> BTreeMap<String, PathBuf> {
         }
     }
     by_name
+}
+
+/// Lets reports show the text in the init scripts of PostgreSQL or MySQL by its origin.
+pub(super) fn register_seeds(files: &MountedFiles) {
+    static READ: PerRound<BTreeSet<PathBuf>> = PerRound::new(BTreeSet::new());
+    for (name, path) in init_files(files) {
+        if name.ends_with(".sql") && path.is_file() && READ.lock().insert(path.clone()) {
+            let mut bytes = Vec::new();
+            // The server reports a script that cannot be read.
+            let _ =
+                File::open(path).and_then(|file| file.take(MAX_SEED_BYTES).read_to_end(&mut bytes));
+            register_dump(&String::from_utf8_lossy(&bytes));
+        }
+    }
 }
 
 fn is_input(service: &Service, volume: &Volume) -> bool {

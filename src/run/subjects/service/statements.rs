@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::evidence::event::footprint::{Footprint, KEY_FIELD, Statement};
-use crate::evidence::secrets::{digest, redact_log};
+use crate::evidence::secrets::{digest, redact_statement};
 use crate::names::interaction::Operation;
 use crate::wire::operation::{Meaning, Side};
 use crate::wire::{EVENT_ID_HEADER, Frame};
@@ -36,7 +36,7 @@ pub(super) fn describe(meaning: &Meaning) -> Option<Statement> {
     let sql = meaning.sql.as_ref().map(|sql| sql.without_values());
     let text = match sql.or_else(|| meaning.statement.clone()) {
         _ if access.is_none() => format!("COMMIT ({})", request.object),
-        Some(text) => redact_log(&text).into_owned(),
+        Some(text) => redact_statement(&text).into_owned(),
         None => format!("{} {}", request.method, request.object),
     };
     let mut statement = Statement {

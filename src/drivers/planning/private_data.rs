@@ -1,0 +1,185 @@
+//! Registers the private data that a service gets without the plan's `env`: the text of its samples
+//! and seed data, and the variables of the shell and of its `.env` file.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+use crate::completion::limits::ERROR_WORDS;
+use crate::effects::postgres::migrations;
+use crate::env::round::PerRound;
+use crate::env::settings::keeps_rows_readable;
+use crate::evidence::secrets;
+use crate::plan::Plan;
+use crate::suite::program::{ProgramSpec, SampleMessage, read_samples_file};
+
+/// The runner looks for these in a service's log, besides the words of errors.
+const LOG_WORDS: &str = "failure info debug trace warn warning unknown topic or partition";
+const MAX_DOTENV_BYTES: u64 = 1 << 20;
+
+/// A command plans many times, and a dump can be large.
+static REGISTERED: PerRound<BTreeSet<Source>> = PerRound::new(BTreeSet::new());
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Source {
+    Samples { inputs: String, file: Option<String> },
+    Schema(String),
+    Variables { directory: Option<String> },
+}
+
+fn is_new(source: Source) -> bool {
+    REGISTERED.lock().insert(source)
+}
+
+pub(super) fn register(plan: &Plan) {
+    let programs = Vec::from_iter(plan.units.iter().flat_map(|unit| unit.programs()));
+    if programs.is_empty() {
+        return;
+    }
+    protect_names(plan, &programs);
+    let mut imports_data = false;
+    for program in &programs {
+        imports_data |= register_samples(program);
+        imports_data |= register_schema(program);
+        imports_data |= has_unread_data(program);
+    }
+    if imports_data && !keeps_rows_readable() {
+        secrets::conceal_imported_text();
+    }
+    // These come last, because a variable can have the name of a table.
+    for program in &programs {
+        if is_new(Source::Variables { directory: program.directory.clone() }) {
+            secrets::inherited_values().iter().for_each(|value| secrets::register_inherited(value));
+            register_dotenv(Path::new(program.directory.as_deref().unwrap_or(".")));
+        }
+    }
+}
+
+fn protect_names(plan: &Plan, programs: &[&ProgramSpec]) {
+    for word in ERROR_WORDS.split(' ').chain(LOG_WORDS.split(' ')) {
+        for ending in ["", "s", "ed"] {
+            secrets::protect_name(&format!("{word}{ending}"));
+        }
+    }
+    // Stack traces have this path, and CI variables have the name of the repository in it.
+    secrets::protect_name(&std::env::current_dir().unwrap_or_default().to_string_lossy());
+    plan.cells.iter().for_each(|cell| secrets::protect_name(&cell.id));
+    for program in programs {
+        let topics = program.topics.iter().chain(&program.outputs).chain(&program.dlq);
+        let names = topics.chain(&program.group).chain(&program.database_name);
+        names.for_each(|name| secrets::protect_name(name));
+    }
+}
+
+/// Whether a store can have rows that ackproof did not load, and so cannot recognise.
+fn has_unread_data(program: &ProgramSpec) -> bool {
+    program.compose.is_some() || !program.migrate.is_empty() || !program.probes.is_empty()
+}
+
+/// Returns whether there are new samples with content.
+fn register_samples(program: &ProgramSpec) -> bool {
+    let file = program.samples_file.clone();
+    if !is_new(Source::Samples { inputs: program.inputs_reference(), file }) {
+        return false;
+    }
+    // An unreadable file is reported before the run starts.
+    let saved_samples = program.samples_file.as_deref().map(read_samples_file);
+    let saved_samples = saved_samples.and_then(Result::ok).unwrap_or_default();
+    let mut has_content = program.samples_file.is_some();
+    for (number, sample) in (1..).zip(program.samples.iter().chain(&saved_samples)) {
+        for (place, text) in texts_of(sample) {
+            secrets::register_origin(number, place, &text);
+            has_content = true;
+        }
+    }
+    has_content
+}
+
+/// The value, the key and the headers, each with its name. Binary ones have text between controls.
+fn texts_of(sample: &SampleMessage) -> Vec<(&str, String)> {
+    let mut texts = Vec::new();
+    texts.extend(sample.value.clone().map(|value| ("value", value)));
+    texts.extend(sample.key.clone().map(|key| ("key", key)));
+    texts.extend(sample.headers.iter().map(|(name, value)| (name.as_str(), value.clone())));
+    let value = sample.base64.iter().map(|encoded| ("value", encoded));
+    let key = sample.key_base64.iter().map(|encoded| ("key", encoded));
+    let headers = sample.raw_headers.iter().map(|header| (header.name.as_str(), &header.base64));
+    for (place, encoded) in value.chain(key).chain(headers) {
+        let bytes = STANDARD.decode(encoded).unwrap_or_default();
+        let text = String::from_utf8_lossy(&bytes);
+        let parts = text.split(|c: char| c.is_control() || c == char::REPLACEMENT_CHARACTER);
+        texts.extend(parts.map(|part| (place, part.to_owned())));
+    }
+    texts
+}
+
+/// Returns whether a new schema has text in its rows.
+fn register_schema(program: &ProgramSpec) -> bool {
+    if program.schema.is_empty() || !is_new(Source::Schema(program.schema.clone())) {
+        return false;
+    }
+    // An unreadable schema is reported before the run starts.
+    let Ok(schema) = migrations::read(&program.schema) else { return true };
+    let mut text = String::new();
+    for statement in schema.scripts.iter().flat_map(|script| &script.statements) {
+        text.extend([statement.sql.trim_end_matches(';'), ";\n"]);
+        if let Some(rows) = &statement.data {
+            text.extend([rows.as_str(), "\\.\n"]);
+        }
+    }
+    secrets::register_dump(&text)
+}
+
+/// Many frameworks load this file themselves.
+fn register_dotenv(directory: &Path) {
+    let path = directory.join(".env");
+    if path.metadata().is_ok_and(|file| file.is_file() && file.len() <= MAX_DOTENV_BYTES)
+        && let Ok(bytes) = fs::read(path)
+    {
+        dotenv_values(&String::from_utf8_lossy(&bytes)).for_each(secrets::register_inherited);
+    }
+}
+
+/// A line without `=` can continue a value, such as a key.
+fn dotenv_values(text: &str) -> impl Iterator<Item = &str> {
+    let lines = text.lines().map(str::trim).filter(|line| !line.starts_with('#'));
+    lines.filter_map(|line| {
+        let value = line.split_once('=').map_or(line, |(_, value)| value).trim_start();
+        match value.chars().next()? {
+            quote @ ('"' | '\'') => value[1..].split(quote).next(),
+            _ => value.split(" #").next(),
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_values_of_a_dotenv_file_have_no_quotes_or_comments() {
+        let text = "# A=0\nexport B=one # note\r\nC = \"two # 2\" # note\nD=\n\nE='x=3'";
+        assert_eq!(Vec::from_iter(dotenv_values(text)), ["one", "two # 2", "x=3"]);
+    }
+
+    #[test]
+    fn samples_and_a_schema_with_rows_are_imported_data() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let file = dir.path().join("schema.sql");
+        let sql = "CREATE TABLE users (name text);\nCOPY users FROM stdin;\nAda\n\\.\n";
+        fs::write(&file, sql).expect("a file");
+        let key_base64 = Some(STANDARD.encode(b"\x00\x04Omar"));
+        let program = ProgramSpec {
+            schema: file.display().to_string(),
+            samples: vec![SampleMessage { key_base64, ..SampleMessage::default() }],
+            ..ProgramSpec::default()
+        };
+        assert!(register_samples(&program) && register_schema(&program));
+        secrets::conceal_imported_text();
+        let shown = secrets::redact_log("Omar pays Ada");
+        assert!(shown.starts_with("<sample 1: key> pays <table users: name #"), "{shown}");
+    }
+}
