@@ -68,6 +68,10 @@ pub const REPORT_VERSION: u32 = 2;
 /// when any of them changes after a release, so that `verify` still accepts earlier runs.
 pub(crate) const REVISION: u32 = 8;
 
+/// The first revision that words the same results as this one. Set it to [`REVISION`] when you
+/// reword a check or a verdict.
+pub(crate) const WORDING_REVISION: u32 = 7;
+
 /// The record of the run itself (`run.json`), which is part of the evidence.
 /// The file has further keys, such as `revision`. The loader reads them, and rejects unknown ones.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -104,7 +104,7 @@ fn print_differences(differences: &Differences, rejudged: &RejudgedRun) -> u8 {
     if let Some(reason) = early_end_reason(report) {
         text.push_str(&format!("\nended early: {reason}"));
     }
-    if rejudged.is_older_revision() {
+    if rejudged.is_older_revision() && !rejudged.has_current_wording() {
         text.push_str(&format!(
             "\nexplanatory text was not compared: the run has report revision {}, and this \
              version writes revision {REVISION}",

@@ -29,6 +29,9 @@ pub(super) fn check(stored: &ConformanceFile, rejudged: &RejudgedRun) -> Differe
     let stored_cells = cells_of_conformance(&stored.results);
     let current_cells = cells_of_report(&run.report);
     if stored_cells == current_cells {
+        if differences.is_empty() && rejudged.has_current_wording() {
+            differences.results = edits;
+        }
         return differences;
     }
     let current_lists: BTreeMap<&str, &str> = current_cells.iter().copied().collect();

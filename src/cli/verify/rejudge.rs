@@ -12,7 +12,7 @@ use crate::reports::json::{Document, document, to_value};
 use crate::saved::combine;
 use crate::saved::digests::{VerdictDigests, report_digest};
 use crate::saved::parts::{SavedRun, is_merged};
-use crate::verdict::{HistoryRef, REVISION};
+use crate::verdict::{HistoryRef, REVISION, WORDING_REVISION};
 
 /// The fields of a cell that verdict rules decide.
 const JUDGED_FIELDS: [&str; 10] = [
@@ -54,6 +54,10 @@ pub(crate) struct Differences {
 }
 
 impl Differences {
+    pub(super) fn is_empty(&self) -> bool {
+        self.edits.is_empty() && self.results.is_empty()
+    }
+
     /// Adds other differences, with `prefix` before each.
     pub(super) fn add(&mut self, prefix: &str, other: Self) {
         self.edits.extend(other.edits.iter().map(|line| format!("{prefix}{line}")));
@@ -69,6 +73,10 @@ impl RejudgedRun {
 
     pub(crate) fn is_older_revision(&self) -> bool {
         self.run.revision < REVISION
+    }
+
+    pub(super) fn has_current_wording(&self) -> bool {
+        self.run.oldest_revision() >= WORDING_REVISION
     }
 
     /// Describes the damage to the evidence, which counts even if a report agrees with it.
@@ -94,6 +102,9 @@ impl RejudgedRun {
             return Differences { edits, results: Vec::new() };
         }
         let mut differences = self.compare_older_report(stored, &current);
+        if differences.is_empty() && self.has_current_wording() {
+            differences.results = fields::differences(&json!(stored), &json!(current));
+        }
         // A run from before the facts of a service were saved may have no `service`.
         if service.is_some() || self.run.parts.iter().any(|part| part.facts.is_some()) {
             differences.results.extend(compare_service(&stored_json, &current_json));

@@ -134,6 +134,16 @@ fn no_edit_of_a_released_run_verifies() {
     assert_eq!(was_applied, [true; EDITS.len()]);
 }
 
+#[test]
+fn an_edited_reason_of_the_last_release_does_not_verify() {
+    let saved = SavedRuns::from_archives(&["7af67545"]);
+    let dir = PathBuf::from(saved.path("try-fail/out"));
+    let file = dir.join("report.json");
+    run_expecting(&["verify", dir.to_str().unwrap()], &[0]);
+    let text = fs::read_to_string(&file).unwrap().replace(r#""reason": ""#, r#""reason": "not "#);
+    assert_edit_is_noticed(&dir, &file, text.as_bytes(), "reason");
+}
+
 /// The totals of this edit are consistent, so only today's verdicts contradict it.
 #[test]
 fn a_failure_that_was_edited_with_its_totals_is_listed() {
