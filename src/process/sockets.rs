@@ -61,13 +61,7 @@ pub struct SocketOwner {
 impl SocketOwner {
     /// Finds the owner of the socket from `local` to `remote`, if that socket is on this machine.
     pub fn find(local: SocketAddr, remote: SocketAddr) -> Option<Self> {
-        let netlink_inode = match (local, remote) {
-            (SocketAddr::V4(local), SocketAddr::V4(remote)) => inode_of(local, remote),
-            _ => None,
-        };
-        let wanted = Socket { local, remote };
-        let inode = netlink_inode.or_else(|| inode_from_tables(Path::new(RUNNER), wanted))?;
-        Some(Self::of_inode(inode))
+        find_inode(local, remote).map(Self::of_inode)
     }
 
     /// Finds the owner of the other end of an accepted connection.
@@ -102,6 +96,20 @@ impl SocketOwner {
     pub fn is_process(&self, pid: u32) -> bool {
         has_socket(pid, self.inode)
     }
+}
+
+fn find_inode(local: SocketAddr, remote: SocketAddr) -> Option<u64> {
+    let netlink_inode = match (local, remote) {
+        (SocketAddr::V4(local), SocketAddr::V4(remote)) => inode_of(local, remote),
+        _ => None,
+    };
+    netlink_inode.or_else(|| inode_from_tables(Path::new(RUNNER), Socket { local, remote }))
+}
+
+/// Whether the runner itself holds the other end of an accepted connection.
+pub(crate) fn is_from_runner(accepted: &TcpStream) -> bool {
+    let addresses = accepted.peer_addr().ok().zip(accepted.local_addr().ok());
+    addresses.and_then(|(peer, own)| find_inode(peer, own)).and_then(runner_link_to).is_some()
 }
 
 /// A snapshot of this machine's connected TCP sockets, with their inodes.

@@ -1,6 +1,7 @@
 //! Spawns worker processes, on the host or in a container, signals them and waits for their exit.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
@@ -19,9 +20,23 @@ use super::network::ClosedNetwork;
 use super::tag::{TAG_VARIABLE, TagNumber};
 use crate::env::{EnvError, run_lock};
 use crate::evidence::event::Exit;
+use crate::evidence::secrets::redact;
 
 /// The runner's limit of open files, if the hard limit allows it.
 const MAX_OPEN_FILES: u64 = 1 << 16;
+
+/// The names of the runner's own variables that no process inherits.
+static WITHHELD: parking_lot::Mutex<Vec<OsString>> = parking_lot::Mutex::new(Vec::new());
+
+/// Keeps the processes that start from now on from inheriting any variable with this secret. One
+/// that merely has the letters of a simple password, such as a path, is inherited.
+pub(crate) fn withhold(secret: &str) {
+    let has_secret = |value: &str| {
+        value.trim() == secret || value.contains(secret) && !redact(value).contains(secret)
+    };
+    let variables = std::env::vars_os().filter(|(_, value)| has_secret(&value.to_string_lossy()));
+    WITHHELD.lock().extend(variables.map(|(name, _)| name));
+}
 
 /// The command line and environment of a process to spawn.
 #[derive(Debug, Clone)]
@@ -215,6 +230,9 @@ fn spawn_on_host(
         .split_first()
         .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the command is empty"))?;
     let mut command = Command::new(executable);
+    for name in WITHHELD.lock().iter() {
+        command.env_remove(name);
+    }
     command
         .args(arguments)
         .current_dir(&program.folder)
@@ -393,6 +411,15 @@ mod tests {
                 thread::yield_now();
             }
         }
+    }
+
+    #[tokio::test]
+    async fn a_variable_with_a_withheld_secret_is_not_inherited() {
+        withhold(&std::env::var("CARGO_PKG_DESCRIPTION").expect("Cargo sets it"));
+        let spawner = Spawner::start().expect("a spawner");
+        let program = shell(r#"test -z "$CARGO_PKG_DESCRIPTION" && test -n "$CARGO_PKG_NAME""#);
+        let started = spawner.spawn(program).await.expect("started");
+        assert_eq!(started.process.wait().await.expect("reaped"), Exit::Code(0));
     }
 
     #[tokio::test]

@@ -12,7 +12,7 @@ pub(crate) type Endpoints = (SocketAddr, SocketAddr);
 
 #[derive(Debug, Default)]
 pub(crate) struct ClientTags {
-    /// Finding a tag can take a search of all processes, so it is done only on demand.
+    /// Only a gateway that confines its clients takes their tags.
     is_enabled: AtomicBool,
     tags: Mutex<HashMap<Endpoints, Option<String>>>,
 }
@@ -23,12 +23,11 @@ impl ClientTags {
     }
 
     /// The proxy calls it before it forwards the first byte.
-    pub(crate) fn record(&self, upstream: &TcpStream, find_tag: impl FnOnce() -> Option<String>) {
+    pub(crate) fn record(&self, upstream: &TcpStream, tag: Option<String>) {
         if self.is_enabled.load(Ordering::SeqCst)
             && let Ok(proxy) = upstream.local_addr()
             && let Ok(gateway) = upstream.peer_addr()
         {
-            let tag = find_tag();
             self.tags.lock().insert((proxy, gateway), tag);
         }
     }

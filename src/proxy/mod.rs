@@ -45,6 +45,7 @@ pub use self::unit_connections::{
 };
 use crate::env::EnvError;
 use crate::names::ServerKind;
+use crate::process::sockets::SocketOwner;
 use crate::wait;
 
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -275,11 +276,19 @@ async fn serve_connection(
         control.refuse(worker);
         return;
     }
+    // A gateway logs in for its clients, so it serves only the processes of this run.
+    let mut gateway_client = None;
+    if let Some(client_tags) = shared.client_tags.get() {
+        let Some(owner) = client.socket_owner(&worker).filter(SocketOwner::is_of_run) else {
+            return;
+        };
+        gateway_client = Some((client_tags, owner.mark));
+    }
     let server_address = (Ipv4Addr::LOCALHOST, shared.server_port.load(Ordering::Relaxed));
     // If the server is down, the worker must see a closed connection, as it would without a proxy.
     let Ok(mut server) = TcpStream::connect(server_address).await else { return };
-    if let Some(client_tags) = shared.client_tags.get() {
-        client_tags.record(&server, || client.socket_owner(&worker)?.mark);
+    if let Some((client_tags, tag)) = gateway_client {
+        client_tags.record(&server, tag);
     }
     let _ = worker.set_nodelay(true);
     let _ = server.set_nodelay(true);

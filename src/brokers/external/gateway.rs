@@ -23,6 +23,7 @@ use super::transport::{self, Address, Stream, read_frame, write_frame};
 use super::{kafka, kafka_addresses, kafka_error_codes, kafka_fetches, pulsar};
 use crate::env::ports::PortAllocator;
 use crate::names::BrokerKind;
+use crate::process::sockets::is_from_runner;
 use crate::proxy::{ProxyListener, TcpProxy, UnitConnections};
 use crate::wait;
 
@@ -195,6 +196,10 @@ impl Gateway {
 
     /// It is not an error if either side closes an established connection.
     async fn serve(self: Arc<Self>, mut client: TcpStream, route: Route) -> Result<()> {
+        // Workers come through the proxy, which checks their process.
+        if !is_from_runner(&client) {
+            return Ok(());
+        }
         let _ = client.set_nodelay(true);
         let cluster = &self.cluster;
         if route.traffic == Traffic::Http {

@@ -38,6 +38,7 @@ use super::pulsar::PulsarObserver;
 use super::{Attestation, Broker};
 use crate::env::ports::PortAllocator;
 use crate::names::{BrokerKind, EvidenceSource};
+use crate::process::spawner;
 use crate::proxy::TcpProxy;
 
 /// A run's access to a cluster. Dropping it closes the gateway.
@@ -53,6 +54,7 @@ pub(crate) struct ClusterSession {
 impl ClusterSession {
     /// Authenticates with the first bootstrap broker that accepts the connection.
     pub(crate) async fn open(cluster: Cluster, run: &str, ports: PortAllocator) -> Result<Self> {
+        cluster.secret.as_deref().into_iter().for_each(spawner::withhold);
         // A run id is unique only on one machine.
         let nonce = u32::from_be_bytes(random_bytes()?);
         let prefix = format!("{}{run}-{nonce:08x}-", cluster.file.prefix());

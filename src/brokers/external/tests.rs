@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 use std::path::Path;
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::api_versions_response::ApiVersion;
@@ -9,8 +10,10 @@ use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
 use kafka_protocol::messages::{self, ApiKey, ResponseHeader, fetch_response, produce_response};
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Message, StrBytes};
+use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpStream};
 
+use super::ClusterSession;
 use super::cluster_file::ClusterFile;
 use super::gateway::{Gateway, Route, Traffic};
 use super::kafka_addresses::{self, PendingRequests};
@@ -237,6 +240,27 @@ fn pulsar_addresses_are_replaced_or_removed() {
     assert!(rewrite(encode(24, &[(1, plain), (4, id)]), &direct).is_err());
     let close = encode(16, &[(1, id), (3, plain), (4, tls)]);
     assert_eq!(rewrite(close, &direct).unwrap(), encode(16, &[(1, id)]));
+}
+
+#[tokio::test]
+async fn the_gateway_does_not_log_in_for_a_process_outside_the_run() {
+    let broker = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = broker.local_addr().unwrap().to_string();
+    let session = ClusterSession::with_mock_pulsar(&address, "token");
+    let proxy = session.open_proxy().unwrap();
+    let admin = session.gateway.port(Route::new(Traffic::Http, session.bootstrap.clone())).unwrap();
+    for port in [proxy.port(), admin] {
+        let mut stranger = tokio::process::Command::new("bash");
+        stranger.arg("-c").arg(format!("cat </dev/tcp/127.0.0.1/{port}"));
+        // It ends only when its connection is closed.
+        let ended =
+            tokio::time::timeout(Duration::from_secs(30), stranger.kill_on_drop(true).status());
+        assert!(ended.await.unwrap().unwrap().success());
+    }
+    let runner = TcpStream::connect(("127.0.0.1", admin)).await.unwrap();
+    let (mut first_connection, _) = broker.accept().await.unwrap();
+    runner.try_write(b"r").unwrap();
+    assert_eq!(first_connection.read_u8().await.unwrap(), b'r');
 }
 
 #[tokio::test]

@@ -70,7 +70,7 @@ pub(super) struct Fence {
     pub(super) client_tags: Arc<ClientTags>,
     /// By the tag of the unit. They outlive their units, whose processes may still be connected.
     unit_scopes: Mutex<HashMap<String, Arc<Scope>>>,
-    /// For clients without a tag. One of them may be a service that has escaped its unit.
+    /// For the runner's own requests through the proxy, which have no tag.
     run_scope: OnceLock<Arc<Scope>>,
     /// By id, as Kafka's Metadata responses have listed them.
     topic_names: Mutex<HashMap<u128, String>>,

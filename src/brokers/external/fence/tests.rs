@@ -265,7 +265,7 @@ async fn the_proxy_tells_the_fence_the_unit_of_a_connection() {
     fence.add_unit(UNIT_TAG, unit_scope, scope(RUN_PREFIX).0);
     let gateway = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let upstream = TcpStream::connect(gateway.local_addr().unwrap()).await.unwrap();
-    fence.client_tags.record(&upstream, || Some(format!("{UNIT_TAG}/consumer/1")));
+    fence.client_tags.record(&upstream, Some(format!("{UNIT_TAG}/consumer/1")));
     let (accepted, _) = gateway.accept().await.unwrap();
     let request = lookup(TOPIC_OF_OTHER_UNIT);
     assert!(!fence.guard(&accepted, Traffic::Workers).admits_kafka_request(&request));
