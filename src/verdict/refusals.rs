@@ -101,7 +101,9 @@ fn is_unusable_after_refusal(run: &JudgedUnit<'_>) -> bool {
 
 /// Such as `pay.example:443 (python3 in consumer, from PAY_URL)`.
 pub(crate) fn describe(refusal: &RefusedAddress) -> String {
-    let RefusedAddress { address, program, worker, variable, .. } = refusal;
-    let origin = variable.as_ref().map(|variable| format!(", from {}", variable.name));
-    format!("{address} ({program} in {worker}{})", origin.unwrap_or_default())
+    let RefusedAddress { address, program, worker, variables, .. } = refusal;
+    let names = Vec::from_iter(variables.iter().map(|variable| variable.name.as_str()));
+    let origin =
+        if names.is_empty() { String::new() } else { format!(", from {}", names.join(" or ")) };
+    format!("{address} ({program} in {worker}{origin})")
 }

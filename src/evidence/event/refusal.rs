@@ -16,9 +16,9 @@ pub struct RefusedAddress {
     pub during_events: bool,
     /// Whether the user has declared it unimportant.
     pub ignored: bool,
-    /// A variable of the process whose URL has the address.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub variable: Option<UrlVariable>,
+    /// The variables of the process whose URL has the address.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub variables: Vec<UrlVariable>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

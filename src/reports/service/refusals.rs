@@ -1,10 +1,12 @@
 //! Names each address that the closed network has refused, with the lines that would settle it.
 
+use std::collections::BTreeSet;
+
 use super::ServiceRun;
 use super::explanation::{Explanation, explain};
 use super::questions::yaml_list;
 use super::result::InconclusiveGroup;
-use crate::evidence::event::refusal::RefusedAddress;
+use crate::evidence::event::refusal::{RefusedAddress, UrlVariable};
 use crate::names::setting_names::SettingNames;
 use crate::suite::program::ProgramSpec;
 use crate::verdict::CellReport;
@@ -73,12 +75,13 @@ impl ServiceRun<'_> {
 fn setting_lines(program: &ProgramSpec, refused: &[RefusedAddress], is_file: bool) -> Vec<String> {
     let mut endpoints = Vec::from_iter(program.http.iter().map(|endpoint| endpoint.name.clone()));
     let mut variables = Vec::new();
-    for refusal in refused {
-        let (name, scheme) = match &refusal.variable {
-            Some(variable) => (variable.name.as_str(), variable.scheme.as_str()),
-            None => ("YOUR_URL", "http"),
-        };
-        let placeholder = match scheme {
+    let unknown = [UrlVariable { name: String::from("YOUR_URL"), scheme: String::from("http") }];
+    let mut urls = BTreeSet::from_iter(refused.iter().flat_map(|refusal| &refusal.variables));
+    if refused.iter().any(|refusal| refusal.variables.is_empty()) {
+        urls.extend(&unknown);
+    }
+    for UrlVariable { name, scheme } in urls {
+        let placeholder = match scheme.as_str() {
             "postgres" | "postgresql" => String::from("{database}"),
             "jdbc:postgresql" => String::from("{jdbc_url}"),
             "pulsar" | "pulsar+ssl" => String::from("{broker}"),

@@ -139,17 +139,18 @@ impl ProcessObserver {
         }
     }
 
-    fn variable_with(&self, address: &Address) -> Option<UrlVariable> {
+    fn variables_with(&self, address: &Address) -> Vec<UrlVariable> {
         let inherited = std::env::vars_os().filter_map(|(name, value)| {
             let name = name.into_string().ok().filter(|name| !self.env.contains_key(name))?;
             Some((name, value.into_string().ok()?))
         });
-        self.env.clone().into_iter().chain(inherited).find_map(|(name, url)| {
+        let variables = self.env.clone().into_iter().chain(inherited).filter_map(|(name, url)| {
             let (scheme, _) = url.split_once("://")?;
             let is_scheme = scheme.chars().all(|c| c.is_ascii_alphanumeric() || "+:".contains(c));
             let has_address = is_scheme && Address::of_url(&url)?.covers(address);
             has_address.then(|| UrlVariable { name, scheme: scheme.to_ascii_lowercase() })
-        })
+        });
+        variables.collect()
     }
 }
 
@@ -168,7 +169,7 @@ impl Observer for ProcessObserver {
             program: program.to_owned(),
             during_events,
             ignored: is_ignored,
-            variable: self.variable_with(address),
+            variables: self.variables_with(address),
         };
         let is_alike =
             |other: &&RefusedAddress| other.may_hide_effect() == refusal.may_hide_effect();
