@@ -18,6 +18,7 @@ mod error_handling;
 mod extended;
 mod fault_space;
 mod http;
+mod network;
 mod races;
 mod scenarios;
 mod scripts;

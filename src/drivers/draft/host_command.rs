@@ -21,7 +21,7 @@ pub(super) fn add_connections(draft: &mut Draft, subject: &Subject) {
         draft.set("broker", &["kafka"]);
     }
     draft.add_task("pass ackproof's servers in the variables that the consumer reads");
-    draft.comment("It is not isolated, so any other address in its settings is a real server.");
+    draft.comment("It can connect only to the run's servers, and to the addresses in `reach`.");
     draft.comment("BROKER and DATABASE_URL are always set.");
     draft.comment("env: {BOOTSTRAP_SERVERS: '{broker}', DSN: '{database}'}");
 }

@@ -87,7 +87,7 @@ impl Observer for Log {
 async fn run_client(arguments: &str, reach: &[&str]) -> (String, Vec<String>) {
     let log = Arc::new(Log::default());
     let reach = reach.iter().map(|entry| entry.parse().unwrap()).collect();
-    let command = format!("python3 fixtures/testdata/network_client.py {arguments}");
+    let command = format!("python3 fixtures/testdata/network/client.py {arguments}");
     let program = ProcessSpec {
         command: command.split(' ').map(String::from).collect(),
         folder: std::env::current_dir().unwrap(),
