@@ -40,7 +40,7 @@ fn invalid_cluster_files_are_rejected_without_echoing_credentials() {
         (KAFKA, "4.3.1", "latest", "invalid version"),
         (RESTARTS, "systemctl, --user, stop, broker", "", "is empty"),
         (RESTARTS, "  kill:", "#", "kill"),
-        (RESTARTS, "[systemctl, --user, stop, broker]", "halt hunter2", "stop"),
+        (RESTARTS, "[systemctl, --user, stop, broker]", "halt 'hunter2", "stop"),
         (KAFKA, "ca_file:", "tls: false\nca_file:", "no effect"),
         (KAFKA, "ca_file:", "token_file:", "only to pulsar"),
         (PULSAR, "admin_address:", "#", "`admin_address` is missing"),

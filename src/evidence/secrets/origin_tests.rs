@@ -146,9 +146,10 @@ proptest! {
 
     #[test]
     fn different_values_stay_different_and_keep_no_word(
-        values in prop::collection::btree_set("(Bo|bo|Ann|Qz|北京|k-2|[ <>.1]){0,4}", 30),
+        values in prop::collection::vec("(Bo|bo|Ann|Qz|北京|k-2|[ <>.1]){0,4}", 30),
     ) {
         import_sample();
+        let values = BTreeSet::from_iter(values);
         let shown = BTreeSet::from_iter(values.iter().map(|value| show_column("c", value)));
         prop_assert_eq!(shown.len(), values.len());
         for word in ["Bo", "Ann", "Qz", "北"] {
