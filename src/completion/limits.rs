@@ -49,8 +49,8 @@ limits! {
     SHUTDOWN_LIMIT: Duration = Duration::from_secs(30);
     /// How far a backoff or jitter may move a stored time.
     TIME_SLACK: Duration = Duration::from_secs(30);
-    /// Outlasts the timers that cannot be seen, such as a backoff of a minute. Pending work gets
-    /// this and the reaction time.
+    /// Outlasts the timers that cannot be seen, such as a backoff of a minute. Pending work and the
+    /// first suspected loss get this and the reaction time.
     UNKNOWN_TIMER: Duration = Duration::from_secs(70);
     /// The same while a Pulsar consumer has an unacknowledged message. By default, a client keeps a
     /// nack to itself for 60 s, and looks for due ones every 20 s.

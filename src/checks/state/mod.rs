@@ -28,6 +28,7 @@ pub(crate) mod heartbeats;
 pub(crate) mod incomparable;
 mod kinds;
 mod late_effects;
+mod losses;
 mod mask;
 #[cfg(test)]
 mod message_tests;

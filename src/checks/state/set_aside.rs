@@ -50,7 +50,7 @@ fn is_only_for_failures(table: &Table, histories: [&History; 3]) -> bool {
 }
 
 /// The events in a row that is new or has changed. A row that is missing is no trace.
-fn traced_events(difference: &Difference, table: &Table) -> Vec<String> {
+pub(super) fn traced_events(difference: &Difference, table: &Table) -> Vec<String> {
     match &difference.change {
         RowChange::Count { events, expected: 0, .. } => events.iter().cloned().collect(),
         RowChange::Count { .. } => Vec::new(),

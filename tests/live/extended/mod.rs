@@ -14,6 +14,7 @@ mod head_start;
 mod hostile_workers;
 mod inputs;
 mod large_state;
+mod late_retries;
 mod lock_file;
 mod options;
 mod probes;

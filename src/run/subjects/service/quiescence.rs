@@ -2,6 +2,7 @@
 
 mod early_finding;
 mod finishing;
+mod late_retries;
 mod state;
 mod timers;
 

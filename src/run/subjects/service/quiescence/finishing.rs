@@ -5,13 +5,14 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::state::{Rows, Writes, current_writes, has_written_all, writes_of_control};
-use super::{learned_settle_time, timers};
+use super::{late_retries, learned_settle_time, timers};
 use crate::checks::state::StateSpec;
 use crate::checks::state::dead_letters::diverted_events;
 use crate::completion::decision::Decision;
 use crate::completion::limits::{
     BACKGROUND_WORK, BRIEF_REST, LONGEST_PAUSE, SLOWNESS_FACTOR, STORE_TIMEOUT,
 };
+use crate::completion::rules::late_retries::{RetryWait, SuspectedLoss};
 use crate::completion::rules::pending::{Circumstances, Pause, Review};
 use crate::completion::rules::rest::{Rest, Resumption, is_snapshot_due, written_groups};
 use crate::env::EnvError;
@@ -19,6 +20,7 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::decision::{Finish, GiveUp, Work};
 use crate::names::Cause;
+use crate::plan::UnitKind;
 use crate::run::activity::{self, Stopwatch};
 use crate::run::context::{UnitContext, abort};
 use crate::run::subjects::service::api::{attribution, sender};
@@ -118,6 +120,21 @@ fn longest_outage(context: &UnitContext) -> Option<Duration> {
     lasting.filter_map(|fault| fault.lasts?.to_millis(None)).max().map(Duration::from_millis)
 }
 
+/// What the state of a service at rest says about further writes.
+#[derive(Default)]
+struct Outlook {
+    /// Set if there are signs of work that the service may still do.
+    pause: Option<Pause>,
+    loss: Option<SuspectedLoss>,
+}
+
+/// Why a further write may come.
+#[derive(Clone, Copy)]
+enum Awaited<'a> {
+    PendingWork(&'a Pause),
+    LateRetry(&'a RetryWait),
+}
+
 /// How the wait for pending work ended.
 enum PauseEnd {
     Write,
@@ -173,25 +190,37 @@ impl<'a> Finishing<'a> {
     async fn wait_for_end(&self) -> Result<(), EnvError> {
         let context = self.context;
         let mut has_resumed = false;
+        let mut retry_wait: Option<RetryWait> = None;
         loop {
             let Some(reason) = self.wait_until_all_rest().await? else { return Ok(()) };
             let has_expected_state = reason == Finish::ExpectedState;
-            let mut pause = if has_expected_state { None } else { self.allowed_pause().await? };
+            let is_settled = reason == Finish::Settled;
+            let Outlook { mut pause, loss } =
+                if has_expected_state { Outlook::default() } else { self.outlook().await? };
+            retry_wait =
+                retry_wait.and_then(|wait| late_retries::after_write(context, wait, loss.as_ref()));
             let has_pending_work = pause.is_some();
             if !has_pending_work && !has_resumed {
                 pause = timers::allowed_pause(context, self.references, has_expected_state).await?;
             }
-            let Some(pause) = pause else {
-                note_decision(context, &Decision::Finished(reason));
-                return Ok(());
+            let mut end = match &pause {
+                Some(pause) => self.wait_for_write(Awaited::PendingWork(pause)).await?,
+                None => PauseEnd::Decided(Decision::Finished(reason)),
             };
-            match self.wait_for_write(&pause).await? {
+            if is_settled && matches!(end, PauseEnd::Decided(Decision::Finished(_))) {
+                let quiet = self.quiet().since.span(context);
+                retry_wait = retry_wait.or_else(|| late_retries::begin(context, loss?, quiet));
+                if let Some(wait) = &retry_wait {
+                    end = self.wait_for_write(Awaited::LateRetry(wait)).await?;
+                }
+            }
+            match end {
                 PauseEnd::Write => {}
                 PauseEnd::Halt => return Ok(()),
                 PauseEnd::Decided(decision) => {
                     if has_pending_work {
                         self.record_polling();
-                    } else {
+                    } else if pause.is_some() {
                         timers::note_no_write(context);
                     }
                     note_decision(context, &decision);
@@ -357,14 +386,14 @@ impl<'a> Finishing<'a> {
             || has_written_all(self.context, self.references).await
     }
 
-    /// How long the service may pause, if work is missing that it may still do.
-    async fn allowed_pause(&self) -> Result<Option<Pause>, EnvError> {
+    async fn outlook(&self) -> Result<Outlook, EnvError> {
         let context = self.context;
         let [first, second] = self.references else {
-            return Ok(has_unknown_service(context).then(Pause::for_unknown_service));
+            let pause = has_unknown_service(context).then(Pause::for_unknown_service);
+            return Ok(Outlook { pause, loss: None });
         };
         if self.spec.withheld.is_some() {
-            return Ok(None);
+            return Ok(Outlook::default());
         }
         // A job table is often ignored, because its attempt counters vary.
         let every_table = StateSpec { ignore: Vec::new(), ..self.spec.clone() };
@@ -373,23 +402,33 @@ impl<'a> Finishing<'a> {
         let may_be_redriven =
             !context.unit.subscriptions().is_empty() && context.supervisor().copies.is_empty();
         if may_be_redriven && !diverted_events(rows.tables.iter(), first).is_empty() {
-            return Ok(None);
+            return Ok(Outlook::default());
         }
         let without_absent = attribution::runs_without_absent(context, &rows.tables);
         let expected = match without_absent.as_deref() {
             None => [first, second],
             Some([first, second]) => [first, second],
-            Some(_) => return Ok(Pause::without_reference(self.circumstances())),
+            Some(_) => {
+                let pause = Pause::without_reference(self.circumstances());
+                return Ok(Outlook { pause, loss: None });
+            }
         };
-        Ok(match rows.review(&self.learned_spec, expected, Some(self.quiet().began_ms)) {
+        let pause = match rows.review(&self.learned_spec, expected, Some(self.quiet().began_ms)) {
+            Review::Expected => return Ok(Outlook::default()),
             Review::Unfinished(_)
                 if context.unit.is_burst() && rows.are_merged(context, expected) =>
             {
                 None
             }
             Review::Unfinished(work) => Pause::for_work(&work, self.circumstances()),
-            Review::Expected | Review::Different | Review::Duplicated(_) => None,
-        })
+            Review::Different | Review::Duplicated(_) => None,
+        };
+        // A control loses on purpose, and a burst has its own wait for a timer.
+        let loss = match context.unit.kind {
+            UnitKind::Subject => self.learned_spec.suspected_loss(&rows.tables, expected),
+            UnitKind::Control(_) | UnitKind::Baseline => None,
+        };
+        Ok(Outlook { pause, loss })
     }
 
     fn circumstances(&self) -> Circumstances {
@@ -401,11 +440,15 @@ impl<'a> Finishing<'a> {
         }
     }
 
-    async fn wait_for_write(&self, pause: &Pause) -> Result<PauseEnd, EnvError> {
+    async fn wait_for_write(&self, awaited: Awaited<'_>) -> Result<PauseEnd, EnvError> {
         let context = self.context;
         let began = Instant::now();
-        let deadline = self.deadline_after(pause.length.max(LONGEST_PAUSE));
-        let poll = || self.poll_pause(pause);
+        let length = match awaited {
+            Awaited::PendingWork(pause) => pause.length.max(LONGEST_PAUSE),
+            Awaited::LateRetry(_) => LONGEST_PAUSE,
+        };
+        let deadline = self.deadline_after(length);
+        let poll = || self.poll_pause(awaited);
         let waited = wait::until("pending work", deadline, POLL_INTERVAL, poll).await;
         // The steps after a due time need the time that was left before it.
         context.deadline.postpone(began.elapsed().saturating_sub(LONGEST_PAUSE));
@@ -413,12 +456,15 @@ impl<'a> Finishing<'a> {
         waited.map_err(|_| self.give_up(work.map_or(GiveUp::Starved, GiveUp::Busy)))
     }
 
-    async fn poll_pause(&self, pause: &Pause) -> PollOutcome<PauseEnd> {
+    async fn poll_pause(&self, awaited: Awaited<'_>) -> PollOutcome<PauseEnd> {
         let context = self.context;
         interaction::wait_for_traffic(context).await;
         let quiet = self.quiet();
         let status = context.supervisor().status();
-        let decision = pause.decide(&status, quiet.since.span(context));
+        let decision = match awaited {
+            Awaited::PendingWork(pause) => pause.decide(&status, quiet.since.span(context)),
+            Awaited::LateRetry(wait) => late_retries::decide(context, wait, &status),
+        };
         match current_writes(context, self.spec).await {
             Ok(writes) if writes != quiet.writes => PollOutcome::Done(PauseEnd::Write),
             _ if context.progress().halt_reason().is_some() => PollOutcome::Done(PauseEnd::Halt),
