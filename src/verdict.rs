@@ -17,6 +17,7 @@ use crate::suite::manifest::MissingCapability;
 
 pub(crate) mod against;
 mod cell;
+pub(crate) mod chance;
 mod chaos;
 pub mod client_behaviour;
 pub mod command;

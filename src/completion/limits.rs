@@ -3,9 +3,9 @@
 //!
 //! The judge applies `REACTION`, `UNKNOWN_TIMER`, `NACK_DELAY`, `TIME_SLACK`, `SLOWNESS_FACTOR`,
 //! `DEADLINE_SHARE`, `CRASH_LOOP_EXITS`, `REDELIVERY_LOOP`, `POISON_LOOP`, `STOP_PAUSE`,
-//! `STOP_EXITS`, `SERIAL_EVENTS`, `WITNESS_EVENTS`, `BOOKKEEPING_WORDS`, `OFFSET_WORDS`,
-//! `DELIVERY_WORDS` and `FAILURE_WORDS` to saved histories too, so another value needs a new
-//! `verdict::REVISION`.
+//! `STOP_EXITS`, `SERIAL_EVENTS`, `SERIAL_RUNS`, `WITNESS_EVENTS`, `BOOKKEEPING_WORDS`,
+//! `OFFSET_WORDS`, `DELIVERY_WORDS` and `FAILURE_WORDS` to saved histories too, so another value
+//! needs a new `verdict::REVISION`.
 
 use std::time::Duration;
 
@@ -119,6 +119,9 @@ limits! {
     POISON_LOOP: usize = 20;
     /// The most events that a serial run publishes one at a time.
     SERIAL_EVENTS: usize = 20;
+    /// The serial runs that must agree on a value before a change of it alone fails. One in
+    /// sixteen such series agrees on the toss of a coin.
+    SERIAL_RUNS: u32 = 5;
     /// The most events that a witness run repeats in the order of their commits.
     WITNESS_EVENTS: usize = 40;
     /// The hold points at which events overlap by default. An event that writes its items one by

@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use super::pipeline::options::RunOptions;
+use super::pipeline::serial_runs::SerialRunPlanner;
 use super::pipeline::stages::FinishedStages;
 use super::pipeline::{FinishedRun, Pipeline};
 use super::planning::RunnablePlan;
@@ -39,17 +40,21 @@ impl Sweep {
         }
         let RunnablePlan { mut plan, manifests } =
             planning::plan_loaded(&loaded, &self.worker, self.request.clone())?;
-        // No stage follows the crash points, so they can have no witness runs.
+        // Only serial runs follow the crash points, and no witness runs.
         for unit in &mut plan.units {
             unit.update_state_check(|spec| spec.witness = false);
         }
         let (recording_plan, target) = crash::plan_recording(&plan).map_err(Error::Usage)?;
         let recording = RunnablePlan { plan: recording_plan, manifests };
+        let mut serial_runs = SerialRunPlanner::default();
         Pipeline::new(&recording, options, command)
             .with_stages("cannot plan the crash-point sweep", move |finished| {
                 match finished.count {
                     1 => self.plan_crash_points(&plan, &target, finished),
-                    _ => Ok(None),
+                    _ => {
+                        let mut next = finished.plan.clone();
+                        Ok(serial_runs.extend(&mut next, finished).then_some(next))
+                    }
                 }
             })
             .run()

@@ -158,6 +158,8 @@ pub(crate) enum Suffix<'a> {
     Run(u64),
     /// The second of two fault-free runs.
     SecondRun,
+    /// A repetition of that run, from 3.
+    SerialRun(u32),
     /// A fault-free run that gets all events at once, from 1.
     Burst(u32),
     /// A witness run, with the hash of its schedule.
@@ -183,6 +185,7 @@ impl<'a> Suffix<'a> {
             "#" => Self::Repetition(value.parse().ok()?),
             "run" => Self::Run(value.parse().ok()?),
             "again" => Self::SecondRun,
+            "serial" => Self::SerialRun(value.parse().ok()?),
             "burst" => Self::Burst(value.parse().unwrap_or(1)),
             "witness" => Self::Witness(value),
             "unsent" => Self::Unsent(value),
@@ -208,6 +211,7 @@ impl fmt::Display for Suffix<'_> {
             Self::Repetition(number) => write!(f, "#{number}"),
             Self::Run(number) => write!(f, "+run-{number}"),
             Self::SecondRun => f.write_str("+again"),
+            Self::SerialRun(number) => write!(f, "+serial-{number}"),
             Self::Burst(1) => f.write_str("+burst"),
             Self::Burst(number) => write!(f, "+burst-{number}"),
             Self::Witness(hash) => write!(f, "+witness-{hash}"),

@@ -182,6 +182,17 @@ impl Unit {
     }
 }
 
+impl Plan {
+    /// Copies of the second serial run of a unit, which show whether its values vary by chance.
+    pub(crate) fn further_serial_runs(&self, unit: &Unit) -> Vec<Unit> {
+        let Some(spec) = unit.state_check() else { return Vec::new() };
+        let second = spec.references_of_burst().last().and_then(|id| self.unit(id));
+        let Some(second) = second else { return Vec::new() };
+        let copy = |id: String| Unit { id, records: None, ..second.clone() };
+        spec.further_serial_ids().into_iter().map(copy).collect()
+    }
+}
+
 /// Replaces the baseline of each cell that has a `state` check with its reference units.
 pub(super) fn add_reference_units(mut plan: Plan) -> Plan {
     if plan.units.iter().all(|unit| unit.state_check().is_none()) {

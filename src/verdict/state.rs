@@ -155,7 +155,8 @@ pub(crate) fn changes_of(unit: &Unit, source: HistorySource<'_>) -> Option<State
     Some(spec.changes(&history, [&first, &second], is_order_binding(unit, &history)))
 }
 
-/// The unit's `state` check, with what its burst shows about batching. `None` without those runs.
+/// The unit's `state` check, with what its fault-free runs show about batching and random values.
+/// `None` without those runs.
 pub(crate) fn learned_spec(unit: &Unit, source: HistorySource<'_>) -> Option<StateSpec> {
     let spec = unit.state_check()?;
     let Some(burst_id) = spec.burst.as_ref().or(unit.is_burst().then_some(&unit.id)) else {
@@ -164,6 +165,12 @@ pub(crate) fn learned_spec(unit: &Unit, source: HistorySource<'_>) -> Option<Sta
     let [first, second] = spec.references_of_burst() else { return None };
     let [burst, first, second] = [burst_id, first, second].map(|id| source.load_whole(id)?.ok());
     let (burst, first, second) = (burst?, first?, second?);
+    let mut spec = spec.clone();
+    for id in spec.further_serial_ids() {
+        if let Some(Ok(further)) = source.load_whole(&id) {
+            spec.learn_random_columns(&further, [&first, &second]);
+        }
+    }
     let is_ordered = keeps_key_order(unit, &first);
     let learned = spec.learn_from(&Burst::of(&burst, [&first, &second], is_ordered));
     Some(learned.learn_conflicts([&burst, &first, &second]))

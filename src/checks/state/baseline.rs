@@ -49,6 +49,13 @@ impl Baseline {
         Self { mask, timed, displaced }
     }
 
+    /// Takes each column with whether it must still be set.
+    pub(super) fn leave_out(&mut self, columns: &[(&str, bool)]) {
+        for (column, must_be_set) in columns {
+            self.mask.add(column, *must_be_set);
+        }
+    }
+
     /// Every difference of the run's version, or why the references do not agree on a state.
     pub(super) fn differences(
         &self,

@@ -8,6 +8,7 @@ use std::borrow::Cow;
 
 use super::bad_message::BadMessage;
 use super::baseline::{Baseline, IgnoreReason, Periods};
+use super::chance::is_off_by_amount;
 use super::diff::Difference;
 use super::incomparable::Incomparable;
 use super::rules::{self, FinishedRun, RuledDifference, Ruling, RunFacts};
@@ -43,8 +44,14 @@ impl<'a> Comparison<'a> {
         periods: Periods,
         workload: &History,
     ) -> Self {
-        let baseline = Baseline::learn(spec, &versions, periods);
-        let (differences, obstacle) = match baseline.differences(&versions, periods, workload) {
+        let mut baseline = Baseline::learn(spec, &versions, periods);
+        let mut found = baseline.differences(&versions, periods, workload);
+        let random_columns = spec.learned.random_columns.of(&versions[1]);
+        if !random_columns.is_empty() && !found.iter().flatten().any(is_off_by_amount) {
+            baseline.leave_out(&random_columns);
+            found = baseline.differences(&versions, periods, workload);
+        }
+        let (differences, obstacle) = match found {
             Ok(differences) => (differences, None),
             Err(reason) => (Vec::new(), Some(reason)),
         };

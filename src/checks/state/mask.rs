@@ -105,6 +105,10 @@ impl ColumnMask {
         Self { kind, columns: mask }
     }
 
+    pub(super) fn add(&mut self, column: &str, must_be_set: bool) {
+        *self.columns.entry(column.to_owned()).or_insert(true) &= must_be_set;
+    }
+
     pub(super) fn columns(&self) -> impl Iterator<Item = &String> {
         self.columns.keys()
     }

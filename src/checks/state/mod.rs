@@ -9,6 +9,7 @@ mod attempts;
 mod bad_message;
 pub(crate) mod baseline;
 pub(crate) mod batching;
+mod chance;
 pub(crate) mod changes;
 pub(crate) mod check_ins;
 mod comparison;
@@ -75,6 +76,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use self::batching::Batching;
+use self::chance::RandomColumns;
 use self::comparison::RunComparison;
 use self::incomparable::Incomparable;
 use self::questions::Question;
@@ -219,6 +221,8 @@ pub(crate) struct LearnedFacts {
     pub(crate) batching: Batching,
     /// From the burst. `ignore` and `allow_extra` have their answers.
     pub(crate) conflicts: BTreeSet<Question>,
+    /// From the serial runs after the second.
+    pub(crate) random_columns: RandomColumns,
     /// From the witness runs.
     pub(crate) testimony: Testimony,
 }

@@ -33,9 +33,13 @@ impl StateSpec {
         let noise =
             self.learned.batching.noise.get(&label).filter(|_| self.scaled_from.is_some())?;
         let mask = ColumnMask::of(first, second, &self.ignore);
+        let random_columns = self.learned.random_columns.of(first);
         // The answer to a question is ignored only after the noise has been learned.
-        let may_vary =
-            |column: &String| noise.contains(column) || self.ignores_column(first, column);
+        let may_vary = |column: &String| {
+            noise.contains(column)
+                || self.ignores_column(first, column)
+                || random_columns.iter().any(|(random, _)| *random == column.as_str())
+        };
         let column = mask.columns().find(|column| !may_vary(column))?;
         Some(Incomparable::UnstableAtScale { label, column: column.clone() })
     }

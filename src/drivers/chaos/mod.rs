@@ -18,6 +18,7 @@ use self::shrink::Case;
 use self::stages::ServiceStages;
 use self::suite::ChaosSuite;
 use super::generated::{self, Workspace};
+use super::pipeline::serial_runs::SerialRunPlanner;
 use super::pipeline::stages::Staging;
 use super::pipeline::{FinishedRun, Pipeline};
 use super::planning::RunnablePlan;
@@ -87,6 +88,7 @@ impl ChaosTest {
             test: self.clone(),
             discovery: Discovery::new(service, options.progress),
             plan: runnable.plan.clone(),
+            serial_runs: SerialRunPlanner::default(),
         }));
         let shared = Arc::clone(&stages);
         let mut pipeline = Pipeline::new(&runnable, options, command);

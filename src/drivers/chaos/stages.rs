@@ -4,6 +4,7 @@
 use super::ChaosTest;
 use super::suite::Subject;
 use crate::drivers::generated::traffic::{Property, is_key_shared};
+use crate::drivers::pipeline::serial_runs::SerialRunPlanner;
 use crate::drivers::pipeline::stages::FinishedStages;
 use crate::drivers::service::discovery::{Discovery, Repeat, mark_first_runs};
 use crate::drivers::{Error, render_problems, stderr};
@@ -14,6 +15,7 @@ pub(super) struct ServiceStages {
     pub discovery: Discovery,
     /// The latest plan, including the units that have not started.
     pub plan: Plan,
+    pub serial_runs: SerialRunPlanner,
 }
 
 impl ServiceStages {
@@ -39,7 +41,7 @@ impl ServiceStages {
                 mark_first_runs(&mut self.plan);
             } else if has_mixed_keys {
                 self.plan = self.plan_again()?;
-            } else if finished.fails_without_faults(&self.plan) {
+            } else if !self.add_serial_runs(finished) && finished.fails_without_faults(&self.plan) {
                 return Ok(None);
             }
         } else if has_ended(&self.plan) && self.discovery.after_faults(finished, service)? {
@@ -47,7 +49,18 @@ impl ServiceStages {
             let plan = self.discovery.keep_finished_cells(plan, finished, Repeat::Disturbed);
             self.plan = finished.extended_by(plan);
         }
-        Ok(if has_ended(&self.plan) { finished.repeat_bursts() } else { Some(self.plan.clone()) })
+        let is_complete = has_ended(&self.plan) && !self.add_serial_runs(finished);
+        Ok(if is_complete { finished.repeat_bursts() } else { Some(self.plan.clone()) })
+    }
+
+    /// Returns whether a failure needs any.
+    fn add_serial_runs(&mut self, finished: &FinishedStages) -> bool {
+        let mut plan = finished.extended_by(self.plan.clone());
+        let has_grown = self.serial_runs.extend(&mut plan, finished);
+        if has_grown {
+            self.plan = plan;
+        }
+        has_grown
     }
 
     fn plan_again(&self) -> Result<Plan, String> {

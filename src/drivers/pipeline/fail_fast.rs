@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::options::OnFailure;
 use super::output_dir::planned_histories;
+use super::serial_runs;
 use super::witnesses::awaited_ids;
 use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::plan::{Cell, Plan};
@@ -26,7 +27,7 @@ struct State {
     plan: Plan,
     histories: HistoryFiles,
     ended_units: BTreeSet<String>,
-    /// By the id of a witness run or an overlap, the ids of the cells that it may decide.
+    /// By the id of a witness run, serial run or overlap, the ids of the cells that it may decide.
     waiting_cells: BTreeMap<String, Vec<String>>,
     failed_cell: Option<String>,
     /// The scenarios that a later stage separates into their parts.
@@ -128,9 +129,18 @@ impl State {
             for id in awaited_ids(&self.plan, cell, source).unwrap_or_default() {
                 self.waiting_cells.entry(id).or_default().push(cell.id.clone());
             }
-            if verdict::cell_has_failed_from(RunEvidence { plan: &self.plan, run, source }, cell) {
+            let evidence = RunEvidence { plan: &self.plan, run, source };
+            if !verdict::cell_has_failed_from(evidence, cell) {
+                continue;
+            }
+            let serial_ids = serial_runs::awaited_ids(&self.plan, cell, source);
+            // A serial run may have withdrawn the failure in the meantime.
+            if serial_ids.is_empty() && verdict::cell_has_failed_from(evidence, cell) {
                 self.failed_cell = Some(cell.id.clone());
                 return;
+            }
+            for id in serial_ids {
+                self.waiting_cells.entry(id).or_default().push(cell.id.clone());
             }
         }
     }

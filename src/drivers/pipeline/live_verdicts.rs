@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use parking_lot::Mutex;
 
 use super::output_dir::planned_histories;
+use super::serial_runs;
 use super::witnesses::awaited_ids;
 use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::names::Outcome;
@@ -36,14 +37,14 @@ struct State {
     /// The cells whose verdicts were shown, with the units that they had then.
     reported_cells: Vec<Cell>,
     passed_cells: Vec<Cell>,
-    /// By the id of a cell, the witness runs and overlaps that may decide it.
+    /// By the id of a cell, the witness runs, serial runs and overlaps that may decide it.
     awaited: BTreeMap<String, Vec<String>>,
 }
 
 /// What the units that have ended show about a cell.
 enum CellStatus {
     Pending,
-    /// With the ids of witness runs and overlaps.
+    /// With the ids of witness runs, serial runs and overlaps.
     Awaits(Vec<String>),
     /// With the finding, if it has failed.
     Decided(Outcome, Option<String>),
@@ -202,14 +203,29 @@ impl LiveVerdicts {
                 // The last witness run may have ended in the meantime.
                 report = judge();
             }
-            return CellStatus::Decided(report.outcome, finding_of(&report));
+            if report.outcome == Outcome::Fail {
+                return status_after_failure(evidence, cell);
+            }
+            return CellStatus::Decided(report.outcome, None);
         }
         if is_main_unit && !is_large && verdict::cell_has_failed_from(evidence, cell) {
-            let report = verdict::judge_cell(evidence, cell);
-            return CellStatus::Decided(Outcome::Fail, finding_of(&report));
+            return match status_after_failure(evidence, cell) {
+                CellStatus::Decided(outcome, _) if outcome != Outcome::Fail => CellStatus::Pending,
+                status => status,
+            };
         }
         CellStatus::Pending
     }
+}
+
+/// The cell is judged again, because a serial run may have withdrawn its failure in the meantime.
+fn status_after_failure(evidence: RunEvidence<'_>, cell: &Cell) -> CellStatus {
+    let serial_ids = serial_runs::awaited_ids(evidence.plan, cell, evidence.source);
+    if !serial_ids.is_empty() {
+        return CellStatus::Awaits(serial_ids);
+    }
+    let report = verdict::judge_cell(evidence, cell);
+    CellStatus::Decided(report.outcome, finding_of(&report))
 }
 
 fn finding_of(cell: &CellReport) -> Option<String> {

@@ -17,6 +17,7 @@ pub mod programs;
 pub(crate) mod progress;
 pub(crate) mod reaper;
 pub(crate) mod record;
+pub(crate) mod serial_runs;
 pub(crate) mod server_keeper;
 mod service_progress;
 pub(crate) mod session;
@@ -226,7 +227,7 @@ impl<'a> Pipeline<'a> {
         let guide = self.guide;
         let out = record_writer.out;
         let mut known_cells = self.runnable.plan.cells.clone();
-        let mut shows_verdicts = self.staging == Staging::ReferencesFirst;
+        let mut shows_verdicts = self.staging != Staging::AllUnits;
         Some(Box::new(move |status| {
             // The driver may yet learn a setting that explains a failure. If not, it ends the run.
             let is_learning = guide.is_some_and(|guide| !guide.has_scenarios());
@@ -267,7 +268,7 @@ impl<'a> Pipeline<'a> {
                 if shows_verdicts && is_running && plan.cells == known_cells {
                     verdicts.follow(plan.clone());
                 } else if shows_verdicts
-                    && (plan.cells != known_cells || units.iter().any(Unit::is_witness))
+                    && (plan.cells != known_cells || units.iter().any(Unit::is_serial))
                 {
                     progress::follow(&plan, &verdicts, &notices);
                     known_cells.clone_from(&plan.cells);
@@ -283,7 +284,7 @@ impl<'a> Pipeline<'a> {
     /// The first cells of a growing plan only record traffic, so they get no verdict in the run.
     fn live_verdicts(&self, out: &Path, record: &RunRecord) -> Arc<LiveVerdicts> {
         let verdicts = LiveVerdicts::new(out, record.clone());
-        if self.extend_plan.is_none() || self.staging == Staging::ReferencesFirst {
+        if self.extend_plan.is_none() || self.staging != Staging::AllUnits {
             verdicts.follow(self.runnable.plan.clone());
         }
         Arc::new(verdicts)

@@ -64,6 +64,8 @@ impl SecondStage {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Staging {
     AllUnits,
+    /// All units too, but their cells are final. A later stage only adds serial runs.
+    FinalCells,
     /// The fault-free units of a service run before the others, which can then still be replaced.
     ReferencesFirst,
 }
@@ -145,12 +147,16 @@ impl FinishedStages {
 
     /// The cells that are not known to have passed.
     fn open_cells(&self) -> impl Iterator<Item = &Cell> {
-        self.plan.cells.iter().filter(|cell| !self.progress.passed_cells.contains(cell))
+        self.plan.cells.iter().filter(|cell| !self.is_known_to_pass(cell))
+    }
+
+    pub(super) fn is_known_to_pass(&self, cell: &Cell) -> bool {
+        self.progress.passed_cells.contains(cell)
     }
 
     pub(crate) fn has_passed(&self, cell: &Cell) -> bool {
         let report = || verdict::judge_cell(self.evidence(), cell);
-        self.progress.passed_cells.contains(cell) || report().outcome == Outcome::Pass
+        self.is_known_to_pass(cell) || report().outcome == Outcome::Pass
     }
 
     pub(crate) fn has_failed(&self, cell: &Cell) -> bool {

@@ -1,9 +1,10 @@
-//! Adds to a plan the witness runs that its finished units need for their verdicts.
+//! Adds to a plan the witness runs and serial runs that its finished units need for a verdict.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
 use super::Pipeline;
+use super::serial_runs::SerialRunPlanner;
 use super::stages::{FinishedStages, Staging};
 use crate::checks::state::races::WitnessRun;
 use crate::evidence::source::HistorySource;
@@ -23,6 +24,7 @@ pub(crate) struct WitnessPlanner {
     overlap_count: usize,
     /// The overlaps that are not selected, and their fault-free runs.
     deferred: Vec<Unit>,
+    serial_runs: SerialRunPlanner,
 }
 
 impl WitnessPlanner {
@@ -78,6 +80,7 @@ impl WitnessPlanner {
                     }
                     Some(Pending::Skip(_)) | None => {}
                 }
+                self.serial_runs.examine_again(&id);
                 self.settled.insert(id);
             }
         }
@@ -87,6 +90,7 @@ impl WitnessPlanner {
             plan.add_first_witnesses();
         }
         plan.add_witnesses(&runs);
+        self.serial_runs.extend(&mut plan, finished);
         (plan.units.len() > finished.plan.units.len() || has_skipped).then_some(plan)
     }
 
@@ -127,19 +131,21 @@ pub(super) fn awaited_ids(
 }
 
 impl Pipeline<'_> {
-    /// Lets a run without other stages add witness runs, if its suite asks for them.
+    /// Lets a service's run without other stages add serial runs, and witness runs if its suite
+    /// asks for them.
     pub(crate) fn with_witness_runs(self) -> Self {
         let plan = &self.runnable.plan;
-        if self.extend_plan.is_some() || !plan.units.iter().any(Unit::may_need_witnesses) {
+        if self.extend_plan.is_some() || !plan.units.iter().any(Unit::is_reference) {
             return self;
         }
-        let mut with_subjects = Some(plan.clone());
+        let (staging, mut with_subjects) = if plan.units.iter().any(Unit::may_need_witnesses) {
+            (Staging::ReferencesFirst, Some(plan.clone()))
+        } else {
+            (Staging::FinalCells, None)
+        };
         let mut planner = WitnessPlanner::default();
-        Self { staging: Staging::ReferencesFirst, ..self }.with_stages(
-            "cannot plan the witness runs",
-            move |finished| {
-                Ok::<_, Infallible>(with_subjects.take().or_else(|| planner.plan_next(finished)))
-            },
-        )
+        Self { staging, ..self }.with_stages("cannot plan the witness runs", move |finished| {
+            Ok::<_, Infallible>(with_subjects.take().or_else(|| planner.plan_next(finished)))
+        })
     }
 }

@@ -11,6 +11,7 @@ fn every_suffix_keeps_its_spelling() {
         (Suffix::Repetition(12), "#12"),
         (Suffix::Run(2), "+run-2"),
         (Suffix::SecondRun, "+again"),
+        (Suffix::SerialRun(3), "+serial-3"),
         (Suffix::Burst(1), "+burst"),
         (Suffix::Burst(3), "+burst-3"),
         (Suffix::Witness("0f3a"), "+witness-0f3a"),

@@ -19,6 +19,7 @@ mod lock_file;
 mod options;
 mod probes;
 mod project_postgres;
+mod random_choices;
 mod released_services;
 mod service_verdicts;
 mod services;

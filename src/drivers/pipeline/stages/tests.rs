@@ -10,15 +10,26 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::drivers::pipeline::fail_fast::FirstFailure;
+use crate::drivers::pipeline::serial_runs::SerialRunPlanner;
 use crate::run::execute::NextAction;
 use crate::saved;
 
 const FAULT_RECORDS: [&str; 3] = ["fault", "intercepted", "probe"];
 
 fn saved_run(archive: &str, name: &str) -> (TempDir, PathBuf, FinishedStages) {
+    unpack(&format!("saved-runs/{archive}"), name)
+}
+
+/// A recording, reduced to one scenario.
+fn recorded(name: &str, scenario: &str) -> (TempDir, PathBuf, FinishedStages) {
+    let (runs, out, finished) = unpack(&format!("recordings/{name}"), "");
+    (runs, out, finished.with_cells(|cell| cell.name() == scenario))
+}
+
+fn unpack(archive: &str, name: &str) -> (TempDir, PathBuf, FinishedStages) {
     let runs = tempfile::tempdir().unwrap();
     let mut tar = std::process::Command::new("tar");
-    tar.args(["-xzf", &format!("fixtures/testdata/saved-runs/{archive}.tar.gz")]);
+    tar.args(["-xzf", &format!("fixtures/testdata/{archive}.tar.gz")]);
     tar.arg("-C").arg(runs.path());
     assert!(tar.status().unwrap().success());
     let out = runs.path().join(name).join("out");
@@ -215,4 +226,40 @@ fn a_history_that_is_still_being_written_is_no_evidence() {
     let (without_seal, _) = history.trim_end().rsplit_once('\n').unwrap();
     fs::write(subject_file(&finished), without_seal).unwrap();
     assert!(!finished.has_passed(cell) && !finished.has_failed(cell));
+}
+
+#[test]
+fn only_a_failure_by_changed_values_gets_further_serial_runs() {
+    for (name, scenario, added) in [
+        ("pulsar-last-write", "old-event", 3),
+        ("kafka-swallow", "commit-fails", 0),
+        ("kafka-swallow", "commit-unknown", 0),
+        ("kafka-seeded", "killed-before-ack", 0),
+    ] {
+        let (_runs, _, finished) = recorded(name, scenario);
+        assert_eq!(finished.plan.cells.len(), 1, "{scenario}");
+        let mut plan = finished.plan.clone();
+        SerialRunPlanner::default().extend(&mut plan, &finished);
+        assert_eq!(plan.units.len() - finished.plan.units.len(), added, "{scenario}");
+        assert!(!SerialRunPlanner::default().extend(&mut plan, &finished), "{scenario}");
+    }
+}
+
+#[test]
+fn fail_fast_waits_until_the_further_serial_runs_agree() {
+    let (_runs, out, finished) = recorded("pulsar-last-write", "old-event");
+    let mut plan = finished.plan.clone();
+    assert!(SerialRunPlanner::default().extend(&mut plan, &finished));
+    let first_failure = FirstFailure::new(&plan, &out, finished.run.clone());
+    let second_id = Suffix::SecondRun.after(&plan.cells[0].baseline);
+    let second_run = fs::read_to_string(finished.histories[&second_id].clone().unwrap()).unwrap();
+    for unit in &plan.units {
+        assert_eq!(first_failure.failed_cell(), None, "before {}", unit.id);
+        if !finished.has_unit(&unit.id) {
+            let history = second_run.replace(&second_id, &unit.id);
+            fs::write(out.join(unit.history_path()), history).unwrap();
+        }
+        first_failure.unit_ended(&unit.id);
+    }
+    assert_eq!(first_failure.failed_cell().as_ref(), Some(&plan.cells[0].id));
 }
