@@ -25,6 +25,7 @@ mod service_options;
 #[cfg(test)]
 mod tests;
 mod values;
+mod verdict_options;
 
 use std::io::{BufRead, IsTerminal, Write, stderr, stdin};
 use std::path::PathBuf;

@@ -13,6 +13,8 @@ use serde_json::json;
 use super::{Cell, LeaseKind, Plan, REDRIVER, Unit, UnitKind};
 use crate::checks::drained::DrainedSpec;
 use crate::checks::state::StateSpec;
+use crate::checks::state::risks::Risk;
+use crate::checks::state::risks::policy::Defaults;
 use crate::checks::{CheckSpec, PinSubject};
 use crate::evidence::hashing::sha256_of;
 use crate::evidence::store::history_path;
@@ -68,6 +70,14 @@ impl Unit {
     /// Whether the last event of the workload is a message that the service need not handle.
     pub(crate) fn has_bad_message(&self) -> bool {
         self.state_check().is_some_and(|spec| spec.bad_message_before.is_some())
+    }
+
+    /// The risk that the service shows if it stops working. Without one, a stop fails as a stall.
+    pub(crate) fn risk_of_stop(&self) -> Option<Risk> {
+        let mut raw_payloads = self.workload.bytes.iter().filter(|raw| !raw.base64.is_empty());
+        let has_value = raw_payloads.any(|raw| raw.event == self.workload.events);
+        let of_message = if has_value { Risk::Malformed } else { Risk::Tombstone };
+        self.state_check()?.may_stop.or(self.has_bad_message().then_some(of_message))
     }
 
     /// The number of events that precede the bad messages.
@@ -330,6 +340,7 @@ fn burst_unit(serial: &Unit, reference_ids: &[String]) -> Unit {
 }
 
 fn adapt_service_unit(unit: &mut Unit) {
+    unit.update_state_check(|spec| spec.defaults = Defaults::current());
     unit.configure_share_groups();
     // The unit waits until it is alone on the shared server, which saves a second boot.
     if unit.lease == LeaseKind::Exclusive && unit.topology.nodes == 1 {

@@ -27,7 +27,7 @@ pub(super) fn groups(report: &RunReport) -> Vec<NoticeGroup<'_>> {
         for finding in &cell.findings {
             let Some(notice) = Notice::of(finding) else { continue };
             by_notice.entry(notice).or_default().push((cell, finding));
-            if let Notice::Risk(risk) | Notice::Denial(risk) = notice
+            if let Notice::Risk(risk) | Notice::Allowed(risk) | Notice::Denial(risk) = notice
                 && finding.result != FindingResult::Indeterminate
             {
                 tested.push(Notice::Denial(risk));
@@ -77,7 +77,7 @@ pub(super) fn unchecked_events(cells: &[&CellReport]) -> Option<String> {
     Some(format!("{events} left out of the checks (publish outcome unknown)"))
 }
 
-/// The findings of a cell's checks, and its denied risks that were observed.
+/// The findings of a cell's checks, and its risks that fail it.
 pub(super) fn deciding_findings(cell: &CellReport) -> impl Iterator<Item = &Finding> {
     let findings = cell.findings.iter();
     findings.filter(|finding| {
@@ -95,14 +95,18 @@ impl NoticeGroup<'_> {
             Notice::Denial(risk) => {
                 format!("`{}` is denied, but no scenario gave evidence about it", risk.name())
             }
-            Notice::Risk(_) | Notice::Warning(_) => self.finding.observed.clone(),
+            _ => self.finding.observed.clone(),
         }
     }
 
     pub(super) fn line(&self) -> String {
         let evidence = self.evidence();
-        let Notice::Risk(risk) = self.notice else { return format!("warning: {evidence}") };
-        let label = if self.is_failure() { "denied risk" } else { "risk" };
+        let (label, risk) = match self.notice {
+            Notice::Risk(risk) if self.is_failure() => ("denied risk", risk),
+            Notice::Risk(risk) => ("risk", risk),
+            Notice::Allowed(risk) => ("allowed risk", risk),
+            Notice::Denial(_) | Notice::Warning(_) => return format!("warning: {evidence}"),
+        };
         let mut cells = self.cells[0].scenario.clone();
         if self.cells.len() > 1 {
             cells += &format!(" and {}", format_count(self.cells.len() as u64 - 1, "more cell"));

@@ -8,7 +8,7 @@ use super::notices::UnitNotice;
 use super::pass_rate::Repetitions;
 use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
 use crate::checks::drained::is_past_end;
-use crate::checks::state::risks::Risk;
+use crate::checks::state::risks::{Assessment, Risk};
 use crate::checks::state::{expectations, footprints, serial_defects};
 use crate::completion::limits::POISON_LOOP;
 use crate::evidence::History;
@@ -47,8 +47,8 @@ pub(super) fn failed_run<'a>(
 }
 
 /// A serial run that does not work shows a wrong setting as often as a bug, and only prevents a
-/// verdict. It fails only by the user's own expectations or denials, by a wrong or missing ACK, or
-/// by a loop on the poison message.
+/// verdict. It fails only by the user's own expectations or denials, by a wrong or missing ACK, by
+/// a risk that harms a valid event, or by a loop on the poison message.
 pub(super) fn failure_of(run: &JudgedUnit<'_>, units: &JudgedUnits<'_>) -> Option<String> {
     if let Some(reason) = &run.serial_defect {
         return Some(format!("without any fault: {reason}"));
@@ -103,6 +103,7 @@ pub(super) fn note_serial_defect(run: &mut JudgedUnit<'_>, history: &History) {
     groups.push("{group}");
     let has_backlog =
         run.stalled.is_some() && run.failed_findings().any(|finding| finding.check == "drained");
+    let has_harm = run.details.notices.iter().any(|notice| notice.failure().is_some());
     match run.status(&BTreeSet::new()) {
         UnitStatus::Passed => {}
         UnitStatus::Invalid(problem)
@@ -110,6 +111,7 @@ pub(super) fn note_serial_defect(run: &mut JudgedUnit<'_>, history: &History) {
                 problem.cause,
                 Cause::Cancelled | Cause::DamagedEvidence | Cause::Environment | Cause::RunnerError
             ) => {}
+        UnitStatus::Failed(reason) if has_harm => run.serial_defect = Some(reason),
         UnitStatus::Failed(reason) if loops_on_poison(run, history) => {
             run.serial_defect = Some(format!("a loop on the poison message; {reason}"));
         }
@@ -121,10 +123,10 @@ pub(super) fn note_serial_defect(run: &mut JudgedUnit<'_>, history: &History) {
             run.serial_defect = Some(reason);
         }
         // Without a reference, the scenario that would show this risk cannot run.
-        _ if spec.deny.contains(&Risk::IdleExit) => {
+        _ if spec.denies(Risk::IdleExit) => {
             let Some(evidence) = serial_defects::idle_exit(history) else { return };
-            let notice = UnitNotice::Risk { risk: Risk::IdleExit, evidence, is_denied: true };
-            run.details.notices.push(notice);
+            let observed = vec![Assessment::Observed(evidence)];
+            run.details.notices.extend(UnitNotice::of_risk(spec, Risk::IdleExit, observed));
             run.serial_defect = run.details.notices.iter().find_map(UnitNotice::failure);
         }
         _ => {}

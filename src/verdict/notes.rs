@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use super::chaos::NearestFault;
 use super::grounds::LocatedGround;
+use super::notices::UnitNotice;
 use super::pass_rate::Repetitions;
 pub(crate) use super::receipts::swap::UpgradeStep;
 use super::refusals::Refusals;
@@ -13,6 +14,7 @@ use super::{CellReport, FaultReport, RunReport};
 use crate::checks::caveat::CLAUSE_START;
 pub(crate) use crate::checks::caveat::Caveat;
 use crate::checks::state::questions::Question;
+use crate::checks::state::risks::policy::{AllowEntry, Consequence};
 use crate::names::Outcome;
 use crate::plan::Cell;
 
@@ -27,6 +29,8 @@ pub(crate) struct CellNotes {
     pub(crate) caveats: Vec<Caveat>,
     /// With their answers, the checks of the subject would pass.
     pub(crate) questions: BTreeSet<Question>,
+    /// For each observed risk, the entries of `allow` that accept it, or else those that would.
+    pub(crate) allow_entries: Vec<(AllowEntry, Consequence)>,
     pub(crate) refusals: Refusals,
     pub(crate) ground: Option<LocatedGround>,
     /// Under `try --against`, how the old version fared in a scenario that did not pass.
@@ -44,7 +48,10 @@ impl CellNotes {
         let state_controls = cell.controls.iter().filter(|control| control.caught_by == "state");
         let controls = state_controls.filter_map(|control| units.get(control.unit.as_str()));
         let caveats = subject.into_iter().chain(controls).flat_map(|unit| &unit.caveats);
+        let baselines = cell.baseline_ids().filter_map(|id| units.get(id.as_str()));
+        let notices = subject.into_iter().chain(baselines).flat_map(|unit| &unit.details.notices);
         Self {
+            allow_entries: notices.flat_map(UnitNotice::allow_entries).collect(),
             nearest_fault: failed_subject.and_then(|unit| unit.details.nearest_fault.clone()),
             caveats: caveats.cloned().collect(),
             questions: super::questions::of_cell(cell, units),

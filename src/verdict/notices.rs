@@ -5,7 +5,12 @@ use std::collections::BTreeSet;
 
 use super::{FaultReport, races};
 use crate::checks::queries::final_reads_done;
-use crate::checks::state::risks::{Assessment, Evidence, Risk, RiskRun};
+use crate::checks::state::StateSpec;
+use crate::checks::state::questions::Question;
+use crate::checks::state::risks::policy::{AllowEntry, Consequence};
+use crate::checks::state::risks::{
+    Assessment, Evidence, Risk, RiskRun, assess_bodies, assess_coalescing, refused_writes,
+};
 use crate::checks::state::warnings::{self, Warning, WarningKind};
 use crate::checks::{Finding, FindingResult};
 use crate::evidence::History;
@@ -22,8 +27,10 @@ const RISK_COUNT: usize = Risk::ALL.len();
 /// The kind of a finding that is not the result of a check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Notice {
-    /// The risk was observed. The finding is violated if the risk is denied.
+    /// The risk was observed. The finding is violated if it fails, and indeterminate if it asks.
     Risk(Risk),
+    /// The risk was observed, and the user has accepted it.
+    Allowed(Risk),
     /// A denied risk was not observed. The finding is indeterminate if the run could not show it.
     Denial(Risk),
     Warning(WarningKind),
@@ -32,26 +39,30 @@ pub(crate) enum Notice {
 impl Notice {
     pub(crate) fn of(finding: &Finding) -> Option<Self> {
         let name = finding.check.split_once('.')?;
-        let risks = Risk::ALL.into_iter().flat_map(|risk| [Self::Risk(risk), Self::Denial(risk)]);
+        let of_risk = |risk| [Self::Risk(risk), Self::Allowed(risk), Self::Denial(risk)];
+        let risks = Risk::ALL.into_iter().flat_map(of_risk);
         risks.chain(WarningKind::ALL.map(Self::Warning)).find(|notice| notice.name() == name)
     }
 
     fn name(self) -> (&'static str, &'static str) {
         match self {
             Self::Risk(risk) => ("risk", risk.name()),
+            Self::Allowed(risk) => ("allow", risk.name()),
             Self::Denial(risk) => ("deny", risk.name()),
             Self::Warning(kind) => ("warning", kind.name()),
         }
     }
 }
 
-/// What one unit shows. Only a denied risk decides a verdict.
+/// What one unit shows. Only an observed risk can decide a verdict.
 #[derive(Debug, Clone)]
 pub(super) enum UnitNotice {
     Risk {
         risk: Risk,
         evidence: Evidence,
-        is_denied: bool,
+        consequence: Consequence,
+        /// The entries of `allow` that accept it, or else those that would.
+        entries: BTreeSet<AllowEntry>,
     },
     /// A denied risk that was not observed.
     Denial {
@@ -62,32 +73,70 @@ pub(super) enum UnitNotice {
 }
 
 impl UnitNotice {
-    fn of_risk(risk: Risk, assessment: Assessment, is_denied: bool) -> Option<Self> {
-        let is_tested = assessment != Assessment::NoEvidence;
-        match assessment {
-            Assessment::Observed(evidence) => Some(Self::Risk { risk, evidence, is_denied }),
-            _ => is_denied.then_some(Self::Denial { risk, is_tested }),
+    /// At most one notice for the allowed observations of a risk, and one for the others. Each has
+    /// the first evidence.
+    pub(super) fn of_risk(spec: &StateSpec, risk: Risk, assessments: Vec<Assessment>) -> Vec<Self> {
+        let is_tested = assessments.iter().any(|one| *one != Assessment::NoEvidence);
+        let mut notices: Vec<Self> = Vec::new();
+        for assessment in assessments {
+            let Assessment::Observed(evidence) = assessment else { continue };
+            let (consequence, entries) = spec.weigh(risk, &evidence);
+            match notices.iter_mut().find(|notice| notice.consequence() == Some(consequence)) {
+                Some(Self::Risk { entries: earlier, .. }) => earlier.extend(entries),
+                _ => notices.push(Self::Risk { risk, evidence, consequence, entries }),
+            }
         }
+        if notices.is_empty() && spec.denies(risk) {
+            notices.push(Self::Denial { risk, is_tested });
+        }
+        notices
+    }
+
+    fn consequence(&self) -> Option<Consequence> {
+        if let Self::Risk { consequence, .. } = self { Some(*consequence) } else { None }
     }
 
     pub(super) fn kind(&self) -> Notice {
         match self {
+            Self::Risk { risk, consequence: Consequence::Allowed, .. } => Notice::Allowed(*risk),
             Self::Risk { risk, .. } => Notice::Risk(*risk),
             Self::Denial { risk, .. } => Notice::Denial(*risk),
             Self::Warning(warning) => Notice::Warning(warning.kind()),
         }
     }
 
-    /// The reason for a failure, if this is a denied risk that was observed.
+    /// The reason for a failure, if this is an observed risk that fails.
     pub(super) fn failure(&self) -> Option<String> {
-        let Self::Risk { risk, evidence, is_denied: true } = self else { return None };
-        Some(format!("denied risk `{}`: {evidence}", risk.name()))
+        let Self::Risk { risk, evidence, consequence, entries } = self else { return None };
+        match consequence {
+            Consequence::Fails => {
+                let entries = Vec::from_iter(entries.iter().map(|entry| format!("`{entry}`")));
+                let advice = format!("if that is intended, add {} to `allow`", entries.join(", "));
+                Some(format!("{}: {evidence} ({advice})", risk.name()))
+            }
+            Consequence::Denied => Some(format!("denied risk `{}`: {evidence}", risk.name())),
+            Consequence::Asks | Consequence::Reported | Consequence::Allowed => None,
+        }
+    }
+
+    pub(super) fn questions(&self) -> Vec<Question> {
+        let Self::Risk { evidence, consequence: Consequence::Asks, entries, .. } = self else {
+            return Vec::new();
+        };
+        let ask = |entry| Question::Risk { entry, observation: evidence.to_string() };
+        entries.iter().cloned().map(ask).collect()
+    }
+
+    pub(super) fn allow_entries(&self) -> Vec<(AllowEntry, Consequence)> {
+        let Self::Risk { consequence, entries, .. } = self else { return Vec::new() };
+        entries.iter().map(|entry| (entry.clone(), *consequence)).collect()
     }
 
     pub(super) fn to_finding(&self) -> Finding {
         let result = match self {
-            Self::Risk { is_denied: true, .. } => FindingResult::Violated,
-            Self::Denial { is_tested: false, .. } => FindingResult::Indeterminate,
+            Self::Risk { consequence, .. } if consequence.is_failure() => FindingResult::Violated,
+            Self::Risk { consequence: Consequence::Asks, .. }
+            | Self::Denial { is_tested: false, .. } => FindingResult::Indeterminate,
             _ => FindingResult::Holds,
         };
         let (observed, events) = match self {
@@ -119,7 +168,8 @@ pub(super) fn of_unit(
     let Some(spec) = unit.state_check() else { return Vec::new() };
     // The histories of older releases have no interactions, and keep their reports.
     let has_interactions = history.events().any(|event| matches!(event, Event::Interacted(_)));
-    if !has_interactions && !unit.has_bad_message() && spec.deny.is_empty() {
+    let has_rules = !spec.deny.is_empty() || !spec.defaults.is_empty();
+    if !has_interactions && !unit.has_bad_message() && !has_rules {
         return Vec::new();
     }
     let mut notices: Vec<UnitNotice> = match unit.kind {
@@ -131,20 +181,32 @@ pub(super) fn of_unit(
             let mut warnings = warnings::of_fault_free_run(history, are_alike);
             let learned = super::races::witnessed_spec(unit, history, source);
             warnings.extend(learned.and_then(|spec| warnings::of_batching(&spec.learned.batching)));
-            warnings.into_iter().map(UnitNotice::Warning).collect()
+            let warnings = warnings.into_iter().map(UnitNotice::Warning);
+            warnings.chain(risks_without_faults(spec, history)).collect()
         }
         UnitKind::Subject => {
             let is_confirmed = unit.chaos().is_some() || faults.iter().all(|fault| fault.landed);
             let is_usable = is_confirmed && final_reads_done(history);
             let assessments = if is_usable { assess(unit, history, source) } else { None };
-            let assessments = assessments.unwrap_or([const { Assessment::NoEvidence }; RISK_COUNT]);
+            let assessments = assessments.unwrap_or([const { Vec::new() }; RISK_COUNT]);
             let by_risk = Risk::ALL.into_iter().zip(assessments);
-            Vec::from_iter(by_risk.filter_map(|(risk, assessment)| {
-                UnitNotice::of_risk(risk, assessment, spec.deny.contains(&risk))
-            }))
+            by_risk.flat_map(|(risk, found)| UnitNotice::of_risk(spec, risk, found)).collect()
         }
     };
-    notices.extend(warnings::changed_body(history).map(UnitNotice::Warning));
+    if !spec.defaults.contains(Risk::ChangedBody) {
+        notices.extend(warnings::changed_body(history).map(UnitNotice::Warning));
+    }
+    notices
+}
+
+/// The harm that a fault-free run shows by itself, and that no comparison with it would find.
+fn risks_without_faults(spec: &StateSpec, history: &History) -> Vec<UnitNotice> {
+    let mut notices = UnitNotice::of_risk(spec, Risk::ChangedBody, assess_bodies(spec, history));
+    if spec.is_serial && spec.defaults.contains(Risk::RefusedWrite) {
+        let assessments = refused_writes::assess(history);
+        notices.extend(UnitNotice::of_risk(spec, Risk::RefusedWrite, assessments));
+    }
+    notices.retain(|notice| notice.consequence().is_some());
     notices
 }
 
@@ -153,20 +215,23 @@ fn assess(
     unit: &Unit,
     history: &History,
     source: HistorySource<'_>,
-) -> Option<[Assessment; RISK_COUNT]> {
+) -> Option<[Vec<Assessment>; RISK_COUNT]> {
     if let Some(verdict) = races::overlap_verdict(unit, history, source) {
-        return Some(Risk::ALL.map(|risk| races::assess(&verdict, risk)));
+        let spec = &super::state::learned_spec(unit, source)?;
+        return Some(Risk::ALL.map(|risk| match risk {
+            Risk::Interleaving => vec![races::assess_interleaving(&verdict)],
+            Risk::Coalescing if spec.defaults.contains(risk) => assess_coalescing(spec, history),
+            Risk::ChangedBody => assess_bodies(spec, history),
+            _ => Vec::new(),
+        }));
     }
     let spec = &races::witnessed_spec(unit, history, source)?;
     let [first, second] = super::state::references(unit, history, source)?;
-    let mut raw_payloads = unit.workload.bytes.iter().filter(|raw| !raw.base64.is_empty());
-    let has_value = raw_payloads.any(|raw| raw.event == unit.workload.events);
-    let bad_message = if has_value { Risk::Malformed } else { Risk::Tombstone };
     let run = RiskRun {
         spec,
         histories: [history, first.as_ref(), second.as_ref()],
         faults: &unit.faults,
-        bad_message: spec.may_stop.or(unit.has_bad_message().then_some(bad_message)),
+        bad_message: unit.risk_of_stop(),
         is_partitioned: unit.topology.partitions > 1,
         has_idle_gap: unit
             .phases
@@ -192,23 +257,40 @@ fn disturbs_input(unit: &Unit) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checks::state::risks::policy::Defaults;
 
     #[test]
-    fn a_risk_fails_only_if_it_is_denied_and_observed() {
-        let observed = Assessment::Observed(Evidence::Vanished { event: String::from("e-0011") });
-        let risk = Risk::Malformed;
+    fn an_older_plan_fails_a_risk_only_if_it_is_denied_and_observed() {
+        let observed = Assessment::Observed(Evidence::AlwaysCopied { topic: String::from("out") });
+        let risk = Risk::OutputCopies;
         for (assessment, is_denied, kind, failure_count) in [
             (observed.clone(), true, Some(Notice::Risk(risk)), 1),
             (observed, false, Some(Notice::Risk(risk)), 0),
             (Assessment::NoEvidence, true, Some(Notice::Denial(risk)), 0),
             (Assessment::Absent, false, None, 0),
         ] {
-            let notice = UnitNotice::of_risk(risk, assessment, is_denied);
+            let deny = Vec::from_iter(is_denied.then_some(risk));
+            let spec = StateSpec { deny, ..StateSpec::default() };
+            let notice = UnitNotice::of_risk(&spec, risk, vec![assessment]).pop();
             let finding = notice.as_ref().map(UnitNotice::to_finding);
             assert_eq!(finding.as_ref().and_then(Notice::of), kind);
             assert_eq!(notice.iter().filter_map(UnitNotice::failure).count(), failure_count);
             let is_violated = finding.is_some_and(|one| one.result == FindingResult::Violated);
             assert_eq!(usize::from(is_violated), failure_count);
         }
+    }
+
+    #[test]
+    fn an_allowed_topic_does_not_hide_the_others() {
+        let allow = vec!["output-copies:audit".parse().expect("an entry")];
+        let spec = StateSpec { defaults: Defaults::current(), allow, ..StateSpec::default() };
+        let copied = ["audit", "bills", "mails"]
+            .map(|topic| Assessment::Observed(Evidence::AlwaysCopied { topic: topic.to_owned() }));
+        let notices = UnitNotice::of_risk(&spec, Risk::OutputCopies, copied.to_vec());
+        let [allowed, failed] = notices.as_slice() else { panic!("{notices:?}") };
+        assert_eq!(allowed.kind(), Notice::Allowed(Risk::OutputCopies));
+        assert_eq!(allowed.failure(), None);
+        let reason = failed.failure().expect("a failure");
+        assert!(reason.contains("add `output-copies:bills`, `output-copies:mails` to"), "{reason}");
     }
 }

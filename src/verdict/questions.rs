@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use super::notices::UnitNotice;
 use super::pass_rate::Repetitions;
 use super::unit::JudgedUnits;
 use super::validity::EvidenceProblem;
@@ -15,8 +16,12 @@ use crate::plan::Cell;
 fn assumed(cell: &Cell, units: &JudgedUnits<'_>) -> BTreeSet<Question> {
     let control_ids = cell.controls.iter().map(|control| &control.unit);
     let judged = cell.subject_ids().chain(control_ids).filter_map(|id| units.get(id.as_str()));
-    let states = judged.filter_map(|unit| unit.state.as_ref());
-    states.flat_map(|state| &state.assumed_questions).cloned().collect()
+    let mut questions = BTreeSet::new();
+    for unit in judged {
+        questions.extend(unit.state.iter().flat_map(|state| &state.assumed_questions).cloned());
+        questions.extend(unit.details.notices.iter().flat_map(UnitNotice::questions));
+    }
+    questions
 }
 
 pub(super) fn obstacle(cell: &Cell, units: &JudgedUnits<'_>) -> Option<EvidenceProblem> {

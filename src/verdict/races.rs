@@ -5,7 +5,7 @@ use crate::checks::state::StateSpec;
 use crate::checks::state::races::free_run::may_be_reordered;
 use crate::checks::state::races::overlap::{Race, Undecided, Verdict};
 use crate::checks::state::races::{Lack, WitnessRun};
-use crate::checks::state::risks::{Assessment, Evidence, Risk};
+use crate::checks::state::risks::{Assessment, Evidence};
 use crate::evidence::History;
 use crate::evidence::source::HistorySource;
 use crate::plan::attempts::last_attempt_id;
@@ -89,14 +89,15 @@ pub(crate) fn pending(unit: &Unit, source: HistorySource<'_>) -> Option<Pending>
     }
 }
 
-/// What an overlap shows about a risk.
-pub(super) fn assess(verdict: &Result<Verdict, Undecided>, risk: Risk) -> Assessment {
-    let (Ok(Verdict::Explained(explanation)), Risk::Interleaving) = (verdict, risk) else {
-        return Assessment::NoEvidence;
-    };
+/// What an overlap shows about the risk `interleaving`.
+pub(super) fn assess_interleaving(verdict: &Result<Verdict, Undecided>) -> Assessment {
+    let Ok(Verdict::Explained(explanation)) = verdict else { return Assessment::NoEvidence };
     if explanation.interleaved.is_empty() {
         return Assessment::Absent;
     }
-    let events = explanation.interleaved.clone();
-    Assessment::Observed(Evidence::Interleaved { events, columns: explanation.columns.names() })
+    Assessment::Observed(Evidence::Interleaved {
+        events: explanation.interleaved.clone(),
+        columns: explanation.columns.names(),
+        tables: explanation.columns.tables(),
+    })
 }

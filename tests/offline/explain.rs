@@ -282,6 +282,7 @@ fn scenarios_and_risks_are_explained_as_reports_spell_them() {
         ("tombstone", "tombstone  (risk)"),
         ("tombstone", "--only tombstone"),
         ("risk.no-timeout", "`--deny no-timeout`"),
+        ("allow.refused-write", "`--allow refused-write`"),
         ("bad-field", "  Fixed:\n    try:\n"),
         ("not_idempotent", "not_idempotent  (likely cause)"),
         ("changed-body", "idempotency key"),

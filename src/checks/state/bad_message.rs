@@ -44,7 +44,7 @@ impl StateSpec {
         self.bad_message_before.map_or(0, |_| self.bad_messages.unwrap_or(1))
     }
 
-    /// Whether a service that stops working shows a risk, instead of failing.
+    /// Whether a service that stops working shows a risk, instead of failing as a stall.
     pub(crate) fn excuses_stop(&self) -> bool {
         self.bad_message_before.is_some() || self.may_stop.is_some()
     }

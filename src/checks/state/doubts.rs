@@ -18,8 +18,7 @@ impl StateSpec {
         let mut questions = BTreeSet::new();
         let follows_ids = sent_requests(histories[0]).next().is_some();
         // Denying the risk declares that they are copies.
-        let may_need_copies =
-            has_copied_output(histories[1]) && !self.deny.contains(&Risk::OutputCopies);
+        let may_need_copies = has_copied_output(histories[1]) && !self.denies(Risk::OutputCopies);
         if !follows_ids && !may_need_copies {
             return questions;
         }

@@ -84,6 +84,7 @@ use self::races::Schedule;
 use self::races::free_run::Testimony;
 use self::races::overlap::Undecided;
 use self::risks::Risk;
+use self::risks::policy::{AllowEntry, Defaults};
 pub(crate) use self::scale::WorkloadSize;
 use self::versions::version_in;
 use super::caveat::Caveat;
@@ -126,7 +127,12 @@ pub struct StateSpec {
     /// Seconds without a write after which background work counts as finished. Defaults to 6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) settle_s: Option<u16>,
-    /// The risks that fail the cell if they are observed. Others are only reported.
+    /// The risks that are accepted, each as `NAME`, or as `NAME:TABLE` for one table or topic.
+    /// This overrides `deny`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<String>")]
+    pub(crate) allow: Vec<AllowEntry>,
+    /// The risks that fail the cell if they are observed, even if they have harmed no event.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) deny: Vec<Risk>,
     /// Treats the last event of the workload as a bad message, such as a tombstone. It gets a key
@@ -138,7 +144,7 @@ pub struct StateSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub(crate) bad_messages: Option<u32>,
-    /// Reports this risk instead of a failure if the service stops working: `bad_field`,
+    /// The risk that the service shows if it stops working, which `allow` can accept: `bad_field`,
     /// `tombstone`, `malformed`, `expired_offset` or `refused_fetch`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) may_stop: Option<Risk>,
@@ -156,6 +162,10 @@ pub struct StateSpec {
     /// serial run. It needs two partitions, a consumer with `count: 2`, and no fault.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) schedule: Option<Schedule>,
+    /// Set by the planner: the risks that fail or ask without being denied.
+    #[serde(default, skip_serializing_if = "Defaults::is_empty")]
+    #[schemars(skip)]
+    pub(crate) defaults: Defaults,
     /// Set by the planner: the overlaps that decide what a witness run does not explain.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]

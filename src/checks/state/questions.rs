@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::StateSpec;
+use super::risks::policy::AllowEntry;
 use super::rules::Case;
 use crate::names::setting_names::SettingNames;
 
-/// Each has the name of its table or column, as a setting takes it.
+/// Each has its table, column or risk, as a setting takes it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Question {
     BatchVersion(String),
@@ -20,6 +21,7 @@ pub(crate) enum Question {
     CheckInTable(String),
     DeadLetterTable(String),
     LateWrites { table: String, settle_s: u64 },
+    Risk { entry: AllowEntry, observation: String },
 }
 
 impl Question {
@@ -101,6 +103,7 @@ impl fmt::Display for Question {
                 "{table} gets further rows after a fault or a conflict, which is right only for a \
                  log of attempts"
             ),
+            Self::Risk { observation, .. } => f.write_str(observation),
         }
     }
 }
@@ -118,6 +121,9 @@ pub(crate) fn describe(questions: &BTreeSet<Question>, names: SettingNames) -> S
             Question::DeadLetterTable(_) => names.dead_letter_tables,
             Question::LateWrites { settle_s, .. } => {
                 return format!("{question} (if it is right, set {} to {settle_s})", names.settle);
+            }
+            Question::Risk { entry, .. } => {
+                return format!("{question} (if it is right, add `{entry}` to {})", names.allow);
             }
         };
         format!("{question} (if it is right, add it to {setting})")

@@ -1,5 +1,5 @@
-//! Finds what a comparison cannot show: problems of the fault-free run itself, and requests that
-//! only a recording endpoint accepts. They never change a verdict.
+//! Finds what a comparison cannot show: problems of the fault-free run itself that lose no event.
+//! They never change a verdict.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -49,6 +49,12 @@ pub(crate) enum Refusal {
     Http { endpoint: String, status: u16 },
 }
 
+impl Refusal {
+    pub(super) fn is_routine(&self) -> bool {
+        matches!(self, Self::Sql { state } if ROUTINE_SQL_STATES.contains(&state.as_str()))
+    }
+}
+
 /// `are_alike` is whether all events come from one template.
 pub(crate) fn of_fault_free_run(history: &History, are_alike: bool) -> Vec<Warning> {
     let warnings = [crashes(history), refusals(history), unfinished_work(history, are_alike)];
@@ -69,6 +75,7 @@ fn describe_dependence((table, dependence): &(String, Dependence)) -> String {
     }
 }
 
+/// For an older plan, in which this is no risk.
 pub(crate) fn changed_body(history: &History) -> Option<Warning> {
     history.events().find_map(|event| match event {
         Event::HttpCall(call) if call.changes_body => Some(Warning::ChangedBody {
@@ -122,7 +129,7 @@ fn refusals(history: &History) -> Option<Warning> {
     (!refusals.is_empty()).then_some(Warning::Refused { refusals, events })
 }
 
-fn is_refusal(method: &str, status: u16) -> bool {
+pub(super) fn is_refusal(method: &str, status: u16) -> bool {
     let is_unknown_route = method == "POST" && status == 404;
     is_unknown_route || status >= 400 && !ROUTINE_STATUSES.contains(&status)
 }

@@ -2,18 +2,21 @@
 
 use super::catalogue;
 use crate::checks::state::risks::Risk;
+use crate::checks::state::risks::policy::Consequence;
 use crate::checks::state::warnings::WarningKind;
 use crate::reports::service::risks::advice;
 use crate::suite::notation::is_same_keyword;
 
 pub(super) fn names() -> Vec<&'static str> {
-    Risk::ALL.map(Risk::name).into_iter().chain(WarningKind::ALL.map(WarningKind::name)).collect()
+    // Only older runs have that warning, and the risk of its name explains it.
+    let warnings = WarningKind::ALL.into_iter().filter(|kind| *kind != WarningKind::ChangedBody);
+    Risk::ALL.map(Risk::name).into_iter().chain(warnings.map(WarningKind::name)).collect()
 }
 
 /// Also takes the spelling of JSON and JUnit reports, such as `risk.tombstone`.
 pub(super) fn explain(word: &str) -> Option<String> {
     let name = match word.split_once('.') {
-        Some(("risk" | "deny" | "warning", name)) => name,
+        Some(("risk" | "allow" | "deny" | "warning", name)) => name,
         _ => word,
     };
     let risk = Risk::ALL.into_iter().find(|risk| is_same_keyword(risk.name(), name));
@@ -24,11 +27,18 @@ pub(super) fn explain(word: &str) -> Option<String> {
 fn explain_risk(risk: Risk) -> String {
     let name = risk.name();
     let advice = advice(risk);
+    let default = match risk.default_consequence() {
+        Consequence::Fails => format!("It fails a run, unless you pass `--allow {name}`."),
+        Consequence::Asks => {
+            format!("A run is inconclusive until you pass `--allow {name}` or `--deny {name}`.")
+        }
+        _ => format!("A team may accept this, so it fails a run only with `--deny {name}`."),
+    };
     let lines = [
         format!("{name}  (risk)"),
         format!("observed: {}", advice.headline),
         format!("fix: {}", advice.fix),
-        format!("A team may accept this, so it fails a run only with `--deny {name}`."),
+        default,
     ];
     lines.join("\n  ") + "\n" + &catalogue::risk_details(risk)
 }

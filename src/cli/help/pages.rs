@@ -31,7 +31,7 @@ const PUBLISHERS: Group = ("Outbox and producer", "relay producer");
 const HTTP: Group = ("HTTP", "http http-response http-forward http-key http-read http-write");
 const STORES: Group = ("Other stores", "probe reset");
 const NETWORK: Group = ("Network", "reach ignore-address");
-const VERDICT: Group = ("Verdict", "effects ignore allow-extra expect deny settle");
+const VERDICT: Group = ("Verdict", "effects ignore allow-extra expect allow deny settle");
 const SELECTION: Group = ("Selection", "profile filter without shard only-controls seed repeat");
 const VERSIONS: Group =
     ("Versions", "pin server-config set clients workers producer cluster locked");
@@ -84,7 +84,7 @@ pub(super) const PAGES: &[Page] = &[
             ("--samples FILE", "Publish messages exported from a topic"),
             ("--schema FILE", "Create tables from SQL or a migrations folder"),
             ("--ignore TABLE", "Do not compare this table or TABLE.COLUMN"),
-            ("--deny RISK", "Fail if this risk is observed"),
+            ("--allow RISK", "Accept this behaviour, such as tombstone"),
             ("--only NAME", "Run the scenarios whose names start like this"),
             ("--last-failed", "Run those that did not pass last time"),
             ("--watch", "Keep the servers, and rerun when a file changes"),

@@ -15,9 +15,9 @@ use super::network_options::NetworkOptions;
 use super::probe_options::ProbeOptions;
 use super::request_options::RequestOptions;
 use super::values::{parse_pairs, parse_query, split_command};
+use super::verdict_options::VerdictOptions;
 use crate::checks::state::StateSpec;
 use crate::checks::state::expectations::query_warning;
-use crate::checks::state::risks::Risk;
 use crate::cli::option_error::OptionError;
 use crate::cli::output;
 use crate::cli::selection::ServerConfigArguments;
@@ -41,7 +41,6 @@ use crate::workers::protocol::{CHOSEN_PARTITION, STREAMED_WORKLOAD};
 /// Each of the five keys has two events.
 const TEMPLATE_EVENTS: usize = 10;
 const DEFAULT_OUTAGE_S: u16 = 10;
-const ALL_RISKS: &str = "all";
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ServiceOptions {
@@ -162,9 +161,8 @@ pub(crate) struct ServiceOptions {
     /// Allow this long for each scenario, including start-up [default: 180].
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(10..=3600))]
     pub(crate) timeout: Option<u32>,
-    /// Fail if one of these risks is observed, instead of only reporting it.
-    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = risk_parser())]
-    deny: Vec<String>,
+    #[command(flatten)]
+    verdict: VerdictOptions,
     /// Run only the dozen or so scenarios that find most bugs. --only overrides this.
     #[arg(long, conflicts_with = "thorough")]
     pub(super) quick: bool,
@@ -419,9 +417,6 @@ impl ServiceOptions {
 
     fn state_check(&self, arguments: &TryArguments) -> StateSpec {
         let tables = arguments.effects.iter().flat_map(|list| list.split(','));
-        let lists = |name: &str| self.deny.iter().any(|listed| listed == name);
-        let is_denied =
-            |risk: &Risk| lists(risk.name()) || lists(ALL_RISKS) && risk.is_denied_by_all();
         StateSpec {
             tables: tables.map(|table| table.trim().to_owned()).collect(),
             ignore: self.ignore.clone(),
@@ -430,7 +425,8 @@ impl ServiceOptions {
             table_topics: self.table_topic.clone(),
             expect: self.expect.clone(),
             settle_s: self.settle.map(Into::into),
-            deny: Risk::ALL.into_iter().filter(is_denied).collect(),
+            allow: self.verdict.allowed(),
+            deny: self.verdict.denied(),
             ..StateSpec::default()
         }
     }
@@ -468,10 +464,6 @@ impl ServiceOptions {
             ..program
         }
     }
-}
-
-fn risk_parser() -> PossibleValuesParser {
-    PossibleValuesParser::new(Risk::ALL.into_iter().map(Risk::name).chain([ALL_RISKS]))
 }
 
 /// An invalid `--workers` is reported elsewhere.

@@ -17,8 +17,10 @@ const PROVING_EXITS: usize = RETRY_ATTEMPTS + 1;
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Situation {
     pub(crate) deadline: Duration,
-    /// A stop is only a risk, as at a bad message, so it needs no proof.
+    /// A stop shows a risk, as at a bad message.
     pub(crate) may_stop: bool,
+    /// That risk fails the scenario, so the stop needs as much proof as any other stall.
+    pub(crate) stop_fails: bool,
     pub(crate) is_first_reference: bool,
     pub(crate) is_self_managed: bool,
     pub(crate) is_starting: bool,
@@ -71,10 +73,15 @@ pub(crate) fn decide(status: &Status, situation: &Situation) -> Decision {
     let slow_step = status.slowest_step * SLOWNESS_FACTOR;
     let may_be_redelivered =
         situation.may_hold_nack && status.looping_redeliveries.is_none() && pause <= NACK_DELAY;
-    if pause > proof_time(status.slowest_step, situation.deadline) && !may_be_redelivered {
-        Decision::Stalled(redelivery_loop(status).unwrap_or(Stall::Pause { quiet_ms }))
-    } else if situation.may_stop && pause > BACKGROUND_WORK.max(slow_step) {
+    let is_proven =
+        pause > proof_time(status.slowest_step, situation.deadline) && !may_be_redelivered;
+    let has_stopped =
+        if situation.stop_fails { is_proven } else { pause > BACKGROUND_WORK.max(slow_step) };
+    // Redeliveries of a bad message alone harm no event, so they are not reported as a loop.
+    if situation.may_stop && has_stopped {
         Decision::Stalled(Stall::AtBadMessage { quiet_ms })
+    } else if is_proven {
+        Decision::Stalled(redelivery_loop(status).unwrap_or(Stall::Pause { quiet_ms }))
     } else if pause > REACTION {
         Decision::Wait(Wait::ProofOfStall)
     } else {
@@ -94,7 +101,8 @@ fn pause_of(status: &Status) -> Duration {
 
 fn crash_loop(status: &Status, situation: &Situation) -> Option<Stall> {
     let is_lasting = status.exits >= PROVING_EXITS && status.unchanged >= BACKGROUND_WORK;
-    if is_lasting || situation.may_stop && status.exits >= CRASH_LOOP_EXITS {
+    let needs_no_proof = situation.may_stop && !situation.stop_fails;
+    if is_lasting || needs_no_proof && status.exits >= CRASH_LOOP_EXITS {
         return Some(Stall::CrashLoop { exits: status.exits });
     }
     // Without ACKs, the position is unknown.
@@ -195,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_message_needs_no_proof() {
+    fn a_stop_at_a_bad_message_needs_proof_only_if_it_fails() {
         let crash = |service: &mut Simulation| {
             service.rest(5);
             service.crash();
@@ -204,6 +212,9 @@ mod tests {
         assert_eq!(stall(bad, rest), Some(Stall::AtBadMessage { quiet_ms: 21_000 }));
         assert_eq!(stall(bad, crash), Some(Stall::CrashLoop { exits: 3 }));
         assert_eq!(stall(scenario(), crash), Some(Stall::CrashLoop { exits: 6 }));
+        let failing = Situation { stop_fails: true, ..bad };
+        assert_eq!(stall(failing, rest), Some(Stall::AtBadMessage { quiet_ms: 71_000 }));
+        assert_eq!(stall(failing, crash), Some(Stall::CrashLoop { exits: 6 }));
     }
 
     #[test]

@@ -26,18 +26,12 @@ use self::repository::Repository;
 use self::sources::Sources;
 pub(crate) use self::writer::Draft;
 use crate::checks::state::risks::Risk;
+use crate::checks::state::risks::policy::Consequence;
 use crate::containers::compose::project::{Project, Service};
 use crate::containers::compose::purpose::Purpose;
 
-/// Few teams would choose these.
-const UNWANTED_RISKS: [Risk; 6] = [
-    Risk::Tombstone,
-    Risk::Malformed,
-    Risk::NoTimeout,
-    Risk::OutputCopies,
-    Risk::BadField,
-    Risk::RefusedFetch,
-];
+/// Few teams would choose it, although it harms no event in a run.
+const UNWANTED_RISK: Risk = Risk::NoTimeout;
 
 /// A file with one of these in its path is rarely the consumer to test.
 const TOOL_WORDS: [&str; 4] = ["tool", "script", "dlq", "debug"];
@@ -137,12 +131,12 @@ fn add_broker(draft: &mut Draft, subject: &Subject) {
 }
 
 fn add_deny(draft: &mut Draft) {
-    let (unwanted, others): (Vec<Risk>, Vec<Risk>) =
-        Risk::ALL.into_iter().partition(|risk| UNWANTED_RISKS.contains(risk));
-    let names = |risks: Vec<Risk>| Vec::from_iter(risks.into_iter().map(Risk::name));
-    draft.explain("These risks fail the test. Remove one that you have chosen");
-    draft.comment(&format!("The others are only reported: {}.", names(others).join(", ")));
-    draft.set("deny", &names(unwanted));
+    let is_reported = |risk: &Risk| risk.default_consequence() == Consequence::Reported;
+    let others = Risk::ALL.into_iter().filter(|risk| is_reported(risk) && *risk != UNWANTED_RISK);
+    let other_names = Vec::from_iter(others.map(Risk::name)).join(", ");
+    draft.explain("Harm to a valid event fails the test, and so do these risks");
+    draft.comment(&format!("The others are only reported: {other_names}."));
+    draft.set("deny", &[UNWANTED_RISK.name()]);
 }
 
 impl<'a> Subject<'a> {

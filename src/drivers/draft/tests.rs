@@ -99,9 +99,7 @@ fn a_draft_has_no_topic_group_or_database() {
         "registry": "http://registry:8081",
         "http": "payment",
         "env": {"PAYMENT_API_URL": "{http:payment}/v1"},
-        "deny": [
-            "tombstone", "malformed", "no-timeout", "output-copies", "bad-field", "refused-fetch",
-        ],
+        "deny": "no-timeout",
     });
     assert_eq!(keys, expected);
     assert_eq!((draft.tasks, draft.scripts.len()), (0, 0), "{}", draft.text);

@@ -17,6 +17,7 @@ use super::selection::{Choice, Entry, full_names};
 use super::{ServiceTest, follow_ups};
 use crate::checks::FindingResult;
 use crate::checks::state::StateSpec;
+use crate::checks::state::risks::policy::Defaults;
 use crate::drivers::pipeline::guide::{Guide, ScenarioGroup};
 use crate::drivers::pipeline::options::{OnFailure, ProgressOutput};
 use crate::drivers::pipeline::stages::FinishedStages;
@@ -123,7 +124,13 @@ fn malformed_unit(test: &ServiceTest, draft: &Plan) -> Option<Unit> {
     let has_first_references = draft.cells.first()?.baseline == cell.baseline;
     let unit = draft.unit(&cell.subject).filter(|_| has_first_references)?;
     // It is planned for typical traffic, so it cannot stand in for its scenario.
-    Some(Unit { id: Suffix::Discovery.after(&unit.id), ..unit.clone() })
+    let mut unit = Unit { id: Suffix::Discovery.after(&unit.id), ..unit.clone() };
+    // It gets no verdict, so the first stage need not wait for the proof of a stop.
+    unit.update_state_check(|spec| {
+        spec.defaults = Defaults::default();
+        spec.deny.clear();
+    });
+    Some(unit)
 }
 
 impl Exploration {

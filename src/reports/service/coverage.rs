@@ -13,6 +13,7 @@ use crate::verdict::notices::Notice;
 impl ServiceRun<'_> {
     pub(super) fn warnings(&self) -> Vec<String> {
         let mut warnings = self.warnings_about_passes();
+        warnings.extend(self.unneeded_entries());
         warnings.extend(self.changes.unknown_accepted.iter().map(|name| {
             format!("`--accept {name}` names no table or column of either version; correct it")
         }));
@@ -96,7 +97,7 @@ impl ServiceRun<'_> {
         let groups = notices::groups(self.report);
         let risks = Vec::from_iter(groups.iter().filter_map(|group| match group.notice {
             Notice::Denial(risk) => Some(risk.name()),
-            Notice::Risk(_) | Notice::Warning(_) => None,
+            Notice::Risk(_) | Notice::Allowed(_) | Notice::Warning(_) => None,
         }));
         (!risks.is_empty())
             .then(|| format!("denied risks that no scenario could show: {}", risks.join(", ")))

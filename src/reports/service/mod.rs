@@ -4,6 +4,7 @@
 //! `evidence` reads each scenario, and `ServiceResult::new` combines them. `sections` words the
 //! result for the terminal and JUnit (`page`), Markdown and HTML.
 
+mod allowed;
 pub(crate) mod changes;
 pub(crate) mod comparison;
 mod coverage;
@@ -59,6 +60,7 @@ impl ServiceResult {
         let mut result = Self {
             findings: run.findings(),
             risks: run.risks(),
+            allowed: run.allowed(),
             skipped: run.skipped_groups(),
             scenarios: run.report.cells.iter().map(|cell| run.scenario(cell)).collect(),
             matrix: run.matrix(),

@@ -7,6 +7,7 @@ use super::explanation::Explanation;
 use super::result::InconclusiveGroup;
 use crate::checks::state::StateSpec;
 use crate::checks::state::questions::Question;
+use crate::checks::state::risks::Risk;
 use crate::names::Cause;
 use crate::names::setting_names::SettingNames;
 use crate::verdict::CellReport;
@@ -43,12 +44,16 @@ impl ServiceRun<'_> {
             reason: format!("{observations}\nnothing else differs in these scenarios"),
             next_step: format!("if that is intended, accept it {place}; otherwise it is a bug"),
         };
+        let mut settings = setting_lines(&check, &questions, keys);
+        if questions.iter().any(|question| matches!(question, Question::Risk { .. })) {
+            settings.extend(self.allow_line());
+        }
         Some(InconclusiveGroup {
             cause: first.cause,
             reason: explanation.reason.clone(),
             next_step: explanation.next_step.clone(),
             explanation,
-            settings: setting_lines(&check, &questions, keys),
+            settings,
             scenario: self.scenario(first),
             also_in: self.scenarios_of(others),
             rerun: None,
@@ -88,7 +93,8 @@ pub(super) fn yaml_list<'a>(entries: impl Iterator<Item = &'a String>) -> String
 }
 
 fn yaml_string(name: &str) -> String {
-    let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "_.".contains(c));
+    let is_risk = Risk::ALL.iter().any(|risk| risk.name() == name);
+    let is_plain = is_risk || name.chars().all(|c| c.is_ascii_alphanumeric() || "_.".contains(c));
     if is_plain { name.to_owned() } else { format!("'{}'", name.replace('\'', "''")) }
 }
 

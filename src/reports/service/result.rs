@@ -12,6 +12,7 @@ use super::facts::Combination;
 use super::rulings::RuledDifferences;
 use crate::checks::state::baseline::IgnoreReason;
 use crate::checks::state::risks::Risk;
+use crate::checks::state::risks::policy::{AllowEntry, Consequence};
 use crate::names::{Cause, Outcome};
 use crate::reports::timeline::EventTimeline;
 use crate::verdict::diagnosis::{CauseKind, Symptom};
@@ -20,7 +21,11 @@ use crate::verdict::diagnosis::{CauseKind, Symptom};
 pub(crate) struct ServiceResult {
     /// One for each bug.
     pub findings: Vec<ServiceFinding>,
+    /// Without the allowed ones.
     pub risks: Vec<ObservedRisk>,
+    /// The entries of `allow` that the run has needed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub allowed: Vec<AllowEntry>,
     /// Without the scenarios that a finding explains.
     pub inconclusive: Vec<InconclusiveGroup>,
     pub skipped: Vec<SkippedGroup>,
@@ -179,8 +184,13 @@ pub(crate) struct Rerun {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(crate) struct ObservedRisk {
     pub risk: Risk,
-    /// Whether `--deny` has made it a failure.
+    /// Whether it is a failure, by default or by `--deny`.
     pub is_denied: bool,
+    #[serde(skip)]
+    pub consequence: Consequence,
+    /// For a failure, the line of YAML that accepts it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub settings: Vec<String>,
     pub headline: String,
     pub evidence: String,
     pub fix: String,

@@ -4,6 +4,7 @@ use super::ServiceRun;
 use super::result::ObservedRisk;
 use crate::checks::FindingResult;
 use crate::checks::state::risks::Risk;
+use crate::checks::state::risks::policy::Consequence;
 use crate::reports::notices;
 use crate::verdict::CellReport;
 use crate::verdict::notices::Notice;
@@ -29,6 +30,16 @@ const COALESCING: Advice = Advice {
     headline: "a burst publishes only some messages of each key",
     fix: "Publish a message for each event. If readers need only the latest one, declare the \
         topic with `--table-topic`.",
+};
+const CHANGED_BODY: Advice = Advice {
+    headline: "a request repeats an idempotency key with another body",
+    fix: "Real APIs reject or ignore such a request. Send the same body in every attempt, and \
+        give each operation a key of its own.",
+};
+const REFUSED_WRITE: Advice = Advice {
+    headline: "an event is lost after its write was refused, without any fault",
+    fix: "Correct the write or the schema. Before you acknowledge an event that cannot be stored, \
+        send it to a DLQ or record its rejection.",
 };
 
 pub(crate) fn advice(risk: Risk) -> Advice {
@@ -95,10 +106,12 @@ pub(crate) fn advice(risk: Risk) -> Advice {
         Risk::StartLatest => START_LATEST,
         Risk::LeaderAck => LEADER_ACK,
         Risk::Coalescing => COALESCING,
+        Risk::ChangedBody => CHANGED_BODY,
+        Risk::RefusedWrite => REFUSED_WRITE,
     }
 }
 
-/// Whether denied risks are the only failures of the cell, so that it needs no diagnosis.
+/// Whether risks are the only failures of the cell, so that it needs no diagnosis.
 pub(super) fn fails_only_by_risks(cell: &CellReport) -> bool {
     let failed = cell.findings.iter().filter(|finding| finding.result == FindingResult::Violated);
     let mut kinds = failed.map(Notice::of).peekable();
@@ -112,9 +125,18 @@ impl ServiceRun<'_> {
             let Notice::Risk(risk) = group.notice else { continue };
             let [first, others @ ..] = group.cells.as_slice() else { continue };
             let Advice { headline, fix } = advice(risk);
+            let is_denied = group.is_failure();
+            let consequence = match is_denied {
+                true if self.has_consequence(risk, Consequence::Fails) => Consequence::Fails,
+                true => Consequence::Denied,
+                false if self.has_consequence(risk, Consequence::Asks) => Consequence::Asks,
+                false => Consequence::Reported,
+            };
             risks.push(ObservedRisk {
                 risk,
-                is_denied: group.is_failure(),
+                is_denied,
+                consequence,
+                settings: Vec::from_iter(self.allow_line().filter(|_| is_denied)),
                 headline: headline.to_owned(),
                 evidence: group.evidence(),
                 fix: fix.to_owned(),

@@ -7,7 +7,9 @@ use super::result::{
     Failure, InconclusiveGroup, ObservedRisk, Rerun, ResultKind, Scenario, ServiceFinding,
     ServiceResult,
 };
+use super::risks::advice;
 use crate::checks::format_count;
+use crate::checks::state::risks::policy::Consequence;
 use crate::names::{Outcome, serialized_name};
 use crate::reports::wording;
 use crate::verdict::RunReport;
@@ -70,6 +72,12 @@ impl Section {
     pub(in crate::reports) fn preformatted(&mut self, label: &'static str, lines: Vec<String>) {
         if !lines.is_empty() {
             self.fields.push((label, Content::Preformatted(lines)));
+        }
+    }
+
+    fn settings(&mut self, lines: &[String]) {
+        for line in lines {
+            self.fields.push(("", Content::Unwrapped(format!("`{line}`"))));
         }
     }
 
@@ -199,6 +207,9 @@ impl ServiceResult {
             let name = risk.risk.name();
             section.text("Risk", &format!("{} (`ackproof explain {name}`)", risk.headline));
         }
+        for entry in &self.allowed {
+            section.text("Allowed", &format!("`{entry}`: {}", advice(entry.risk).headline));
+        }
         for warning in &self.warnings {
             section.limited_text("Warning", warning, MAX_LIST_LINES);
         }
@@ -282,12 +293,18 @@ impl ObservedRisk {
     pub(in crate::reports) fn section(&self, detail: Detail) -> Section {
         let heading = format!("{} ({})", self.headline, group_size(self.also_in.len()));
         let name = self.risk.name();
-        let (mut section, status) = if self.is_denied {
-            let section = Section::with_heading(Outcome::Fail, format!("FAIL: {heading}"));
-            (section, format!("{name}, which `--deny` makes a failure"))
+        let mut section = if self.is_denied {
+            Section::with_heading(Outcome::Fail, format!("FAIL: {heading}"))
         } else {
-            let section = Section::with_heading(Outcome::Known, format!("RISK: {heading}"));
-            (section, format!("{name}; it is a failure only with `--deny {name}`"))
+            Section::with_heading(Outcome::Known, format!("RISK: {heading}"))
+        };
+        let status = match self.consequence {
+            Consequence::Fails => format!("{name}, which harms valid events"),
+            Consequence::Denied => format!("{name}, which `--deny` makes a failure"),
+            Consequence::Asks => format!("{name}, which prevents a pass until you allow it"),
+            Consequence::Reported | Consequence::Allowed => {
+                format!("{name}; it is a failure only with `--deny {name}`")
+            }
         };
         section.text("Risk", &status);
         section.scenario(&self.scenario);
@@ -295,6 +312,14 @@ impl ObservedRisk {
         section.scenarios("Also in", &self.also_in, "");
         section.text("Usual fix", &self.fix);
         section.text("Example", &format!("`ackproof explain {name}`"));
+        if !self.settings.is_empty() {
+            let next_step = format!(
+                "if that is intended, add `{name}` to `allow`; this line accepts every risk that \
+                 has kept this run from passing"
+            );
+            section.text("Next", &next_step);
+            section.settings(&self.settings);
+        }
         if self.is_denied {
             section.rerun(&self.rerun, detail);
         }
@@ -314,9 +339,7 @@ impl InconclusiveGroup {
         section.limited_text("Reason", reason, max_lines);
         section.scenarios("Also in", &self.also_in, "");
         section.text("Next", &self.explanation.next_step);
-        for line in &self.settings {
-            section.fields.push(("", Content::Unwrapped(format!("`{line}`"))));
-        }
+        section.settings(&self.settings);
         if let Some(rerun) = &self.rerun {
             section.rerun(rerun, detail);
         }

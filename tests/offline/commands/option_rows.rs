@@ -199,6 +199,7 @@ const TRY: &[Row] = &[
     ("settle", "", "--settle 11"),
     ("outage", "", "--outage 33"),
     ("volume", "--list", "--list --volume 0"),
+    ("allow", "", "--allow tombstone"),
     ("deny", "", "--deny reordering"),
     ("list", "", "--list"),
     ("quick", "--list", "--list --quick"),

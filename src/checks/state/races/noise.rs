@@ -49,6 +49,10 @@ impl Columns {
         of_table.any(|(_, column)| column.is_empty() || column == column_of(difference))
     }
 
+    pub(crate) fn tables(&self) -> BTreeSet<String> {
+        self.0.iter().map(|(label, _)| label.clone()).collect()
+    }
+
     /// As `table.column`.
     pub(crate) fn names(&self) -> BTreeSet<String> {
         let name = |(label, column): &(String, String)| match column.as_str() {

@@ -16,11 +16,11 @@ use crate::evidence::event::Event;
 use crate::evidence::event::table::{Row, Table, TableKind};
 use crate::names::interaction::{Dependency, Operation};
 
-pub(super) fn assess(run: &RiskRun<'_>) -> Assessment {
+pub(super) fn assess(run: &RiskRun<'_>) -> Vec<Assessment> {
     let is_output = |table: &Table| table.kind == TableKind::Output && run.spec.judges(table);
     let tables = run.spec.written_tables(run.histories);
     let outputs = tables.iter().filter(|versions| is_output(&versions[1]));
-    Assessment::strongest(outputs.map(|versions| assess_topic(run, versions)))
+    outputs.map(|versions| assess_topic(run, versions)).collect()
 }
 
 fn assess_topic(run: &RiskRun<'_>, versions: &[Table; 3]) -> Assessment {

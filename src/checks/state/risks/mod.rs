@@ -1,6 +1,9 @@
 //! Finds risks: observed behaviour that hurts most services, but that a team may have chosen.
+//! `policy` decides which of them prevent a pass.
 
 mod copies;
+pub(crate) mod policy;
+pub(crate) mod refused_writes;
 mod reordering;
 mod settings;
 #[cfg(test)]
@@ -18,16 +21,20 @@ use super::bad_message::BadMessage;
 use super::batching::Dependence;
 use super::kinds::kinds;
 use super::standstill::Standstill;
+use super::warnings::Refusal;
 use crate::checks::format_ids;
 use crate::evidence::History;
-use crate::evidence::event::table::{Table, TableKind};
+use crate::evidence::event::Event;
+use crate::evidence::event::names::UsedNames;
+use crate::evidence::event::table::{Table, TableKind, topic_label};
 use crate::names::interaction::Interaction;
 use crate::spec::FaultSpec;
 
-// To add a risk, append it here, assess it in `RiskRun::assess`, and give its advice in
-// `reports::service::risks`.
+// To add a risk, list it here, assess it in `RiskRun::assess`, choose its default in `policy`, and
+// give its advice in `reports::service::risks`.
 kinds! {
-/// Behaviour that is reported, but fails a cell only if it is denied.
+/// Behaviour that a team may have chosen. It fails a cell if it harms a valid event or is denied,
+/// unless it is allowed.
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 enum Risk {
@@ -64,15 +71,14 @@ enum Risk {
     LeaderAck => "leader-ack",
     /// In a burst, an output lacks messages that a later one of their key follows.
     Coalescing => "coalescing",
+    /// A request repeats an idempotency key with another body.
+    ChangedBody => "changed-body",
+    /// Without a fault, a write is refused, and its event is acknowledged without a trace of that.
+    RefusedWrite => "refused-write",
 }
 }
 
 impl Risk {
-    /// `--deny all` keeps the risks of 0.4.0, so that an upgrade does not fail a pipeline.
-    pub(crate) fn is_denied_by_all(self) -> bool {
-        self <= Self::IdleExit
-    }
-
     /// Whether `may_stop` can name it.
     pub(crate) fn is_about_stopping(self) -> bool {
         matches!(self, Self::BadField | Self::ExpiredOffset | Self::RefusedFetch)
@@ -114,6 +120,7 @@ pub(crate) enum Evidence {
     Interleaved {
         events: BTreeSet<String>,
         columns: BTreeSet<String>,
+        tables: BTreeSet<String>,
     },
     Overtaken {
         place: String,
@@ -132,6 +139,16 @@ pub(crate) enum Evidence {
         events: BTreeSet<String>,
         new_id: Option<String>,
     },
+    ChangedBody {
+        endpoint: String,
+        events: BTreeSet<String>,
+    },
+    /// The `place` is the table or endpoint of the refused write, if that is known.
+    Discarded {
+        refusal: Refusal,
+        place: Option<String>,
+        events: BTreeSet<String>,
+    },
 }
 
 /// What one run shows about one risk.
@@ -143,7 +160,7 @@ pub(crate) enum Assessment {
 }
 
 impl Assessment {
-    /// Combines the assessments of several faults or tables. The first observation counts.
+    /// Combines the assessments of several faults or runs. The first observation counts.
     fn strongest(assessments: impl Iterator<Item = Self>) -> Self {
         assessments.fold(Self::NoEvidence, |strongest, next| match (&strongest, &next) {
             (Self::Observed(_), _) | (_, Self::NoEvidence) => strongest,
@@ -167,12 +184,13 @@ pub(crate) struct RiskRun<'a> {
 }
 
 impl RiskRun<'_> {
-    pub(crate) fn assess(&self, risk: Risk) -> Assessment {
+    /// A risk that `allow` can accept in one table has an assessment for each.
+    pub(crate) fn assess(&self, risk: Risk) -> Vec<Assessment> {
         let faults = self.faults.iter().filter_map(|fault| match fault {
             FaultSpec::Interaction(spec) => Some(spec),
             _ => None,
         });
-        match risk {
+        let assessment = match risk {
             Risk::Tombstone
             | Risk::Malformed
             | Risk::BadField
@@ -196,8 +214,11 @@ impl RiskRun<'_> {
             Risk::Reordering | Risk::OutputCopies if self.disturbs_input => Assessment::NoEvidence,
             Risk::Reordering if self.faults.is_empty() => Assessment::NoEvidence,
             Risk::Reordering => reordering::assess(self),
-            Risk::OutputCopies => copies::assess(self),
-            Risk::Coalescing => self.assess_coalescing(),
+            Risk::OutputCopies => return copies::assess(self),
+            Risk::Coalescing => return assess_coalescing(self.spec, self.histories[0]),
+            Risk::ChangedBody => return assess_bodies(self.spec, self.histories[0]),
+            // A scenario counts only if its serial runs, which show this risk, have passed.
+            Risk::RefusedWrite => Assessment::Absent,
             // If a denied setting failed every scenario, it would hide the results of the faults.
             _ if !self.faults.is_empty() || self.bad_message.is_some() => Assessment::NoEvidence,
             Risk::ReadUncommitted | Risk::StartLatest | Risk::LeaderAck => {
@@ -205,28 +226,8 @@ impl RiskRun<'_> {
                 let histories = self.histories.into_iter().take(2);
                 Assessment::strongest(histories.map(|history| settings::assess(risk, history)))
             }
-        }
-    }
-
-    /// It counts in every scenario, because none of them compares the earlier messages.
-    fn assess_coalescing(&self) -> Assessment {
-        let is_denied = self.spec.deny.contains(&Risk::Coalescing);
-        // The plans of older releases have neither, and keep their reports.
-        let is_reported = self.spec.witness || is_denied;
-        if !is_reported || self.spec.burst.is_none() {
-            return Assessment::NoEvidence;
-        }
-        let mut dependences = self.spec.learned.batching.dependences.iter();
-        let coalesced = dependences.find(|(_, dependence)| match dependence {
-            Dependence::LatestPerKey => true,
-            // Their versions suggest that a later one is meant to replace the earlier ones.
-            Dependence::Snapshots(_) => is_denied,
-            _ => false,
-        });
-        match coalesced {
-            Some((table, _)) => Assessment::Observed(Evidence::Coalesced { table: table.clone() }),
-            None => Assessment::Absent,
-        }
+        };
+        vec![assessment]
     }
 
     fn assess_bad_message(&self, risk: Risk) -> Assessment {
@@ -271,7 +272,75 @@ impl RiskRun<'_> {
     }
 }
 
+/// It counts in every scenario, because none of them compares the earlier messages. `spec` has what
+/// the burst has shown.
+pub(crate) fn assess_coalescing(spec: &StateSpec, history: &History) -> Vec<Assessment> {
+    let is_denied = spec.deny.contains(&Risk::Coalescing);
+    let is_default = spec.defaults.contains(Risk::Coalescing);
+    // The plans of older releases have none of these, and keep their reports.
+    let is_reported = spec.witness || is_denied || is_default;
+    if !is_reported || spec.burst.is_none() {
+        return Vec::new();
+    }
+    let is_compacted = |label: &String| {
+        let mut written = UsedNames::all_in(history).flat_map(|used| &used.written);
+        written.any(|write| write.is_compacted && topic_label(&write.topic) == *label)
+    };
+    let is_output = |label: &String| {
+        let mut tables = super::recorded_tables(history);
+        tables.any(|table| table.kind == TableKind::Output && table.label() == *label)
+    };
+    let mut assessments = vec![Assessment::Absent];
+    for (label, dependence) in &spec.learned.batching.dependences {
+        let lacks_messages = match dependence {
+            Dependence::LatestPerKey => true,
+            // Readers see the topic, and not the outbox that its snapshots come from.
+            Dependence::Snapshots(_) => is_denied || is_default && is_output(label),
+            _ => false,
+        };
+        let is_table = is_default && is_compacted(label);
+        if lacks_messages && !is_table {
+            assessments.push(Assessment::Observed(Evidence::Coalesced { table: label.clone() }));
+        }
+    }
+    assessments
+}
+
+/// The risk `changed-body`, for each request. Older plans have a warning instead.
+pub(crate) fn assess_bodies(spec: &StateSpec, history: &History) -> Vec<Assessment> {
+    if !spec.defaults.contains(Risk::ChangedBody) {
+        return Vec::new();
+    }
+    let bad_events = spec.bad_events(history);
+    let mut assessments = Vec::new();
+    for event in history.events() {
+        let Event::HttpCall(call) = event else { continue };
+        let events = &BTreeSet::from_iter(call.events.iter().cloned()) - &bad_events;
+        // Two bad messages that lack their ids can get the same key.
+        let may_be_valid = bad_events.is_empty() || !events.is_empty();
+        assessments.push(if call.changes_body && may_be_valid {
+            Assessment::Observed(Evidence::ChangedBody { endpoint: call.endpoint.clone(), events })
+        } else {
+            Assessment::Absent
+        });
+    }
+    assessments
+}
+
 impl Evidence {
+    /// The labels of the tables, topics or endpoints to which `allow` can be limited.
+    fn places(&self) -> Vec<&str> {
+        match self {
+            Self::Coalesced { table: place }
+            | Self::AlwaysCopied { topic: place }
+            | Self::Copied { topic: place, .. }
+            | Self::ChangedBody { endpoint: place, .. }
+            | Self::Discarded { place: Some(place), .. } => vec![place.as_str()],
+            Self::Interleaved { tables, .. } => tables.iter().map(String::as_str).collect(),
+            _ => Vec::new(),
+        }
+    }
+
     pub(crate) fn events(&self) -> BTreeSet<String> {
         match self {
             Self::Stopped { waiting, .. } | Self::Blocked { waiting, .. } => waiting.clone(),
@@ -284,7 +353,10 @@ impl Evidence {
             | Self::Coalesced { .. }
             | Self::AlwaysCopied { .. } => BTreeSet::new(),
             Self::Overtaken { earlier, later, .. } => [earlier.clone(), later.clone()].into(),
-            Self::Copied { events, .. } | Self::Interleaved { events, .. } => events.clone(),
+            Self::Copied { events, .. }
+            | Self::Interleaved { events, .. }
+            | Self::ChangedBody { events, .. }
+            | Self::Discarded { events, .. } => events.clone(),
         }
     }
 }
@@ -293,15 +365,19 @@ fn ids_or(events: &BTreeSet<String>, otherwise: &str) -> String {
     if events.is_empty() { otherwise.to_owned() } else { format_ids(events) }
 }
 
+fn describe_standstill(standstill: Standstill) -> String {
+    match standstill {
+        Standstill::CrashLoop { exits } => format!("exited {exits} times in a row"),
+        Standstill::RedeliveryLoop => String::from("was in a redelivery loop"),
+        Standstill::Stall => String::from("stalled"),
+    }
+}
+
 impl fmt::Display for Evidence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Stopped { standstill, waiting } => {
-                let reaction = match standstill {
-                    Standstill::CrashLoop { exits } => format!("exited {exits} times in a row"),
-                    Standstill::RedeliveryLoop => String::from("was in a redelivery loop"),
-                    Standstill::Stall => String::from("stalled"),
-                };
+                let reaction = describe_standstill(*standstill);
                 write!(f, "the service {reaction}, and did not finish {}", format_ids(waiting))
             }
             Self::Vanished { event } => {
@@ -326,7 +402,7 @@ impl fmt::Display for Evidence {
                 write!(f, "`{worker}` exited with code 0 without any fault, and was started again")
             }
             Self::Configured { worker, setting } => write!(f, "`{worker}` uses {setting}"),
-            Self::Interleaved { events, columns } => write!(
+            Self::Interleaved { events, columns, .. } => write!(
                 f,
                 "{} overlapped, and neither of their orders gives the same {}",
                 format_ids(events),
@@ -348,6 +424,16 @@ impl fmt::Display for Evidence {
                     None => f.write_str(", although the producer is transactional"),
                 }
             }
+            Self::ChangedBody { endpoint, events } => write!(
+                f,
+                "a request to `{endpoint}` for {} repeated an idempotency key with another body",
+                ids_or(events, "an event")
+            ),
+            Self::Discarded { refusal, events, .. } => write!(
+                f,
+                "the service got {refusal} for {}, wrote nothing more, and sent the ACK",
+                format_ids(events)
+            ),
         }
     }
 }

@@ -4,6 +4,7 @@ mod bad_messages;
 
 use serde_json::{Value, json};
 
+use super::policy::Defaults;
 use super::*;
 use crate::checks::FindingResult::{self, Holds, Indeterminate, Violated};
 use crate::checks::state::batching::Burst;
@@ -114,7 +115,7 @@ fn shows_with(
         has_idle_gap: false,
         disturbs_input: false,
     };
-    match run.assess(risk) {
+    match Assessment::strongest(run.assess(risk).into_iter()) {
         Assessment::NoEvidence => None,
         Assessment::Absent => Some(false),
         Assessment::Observed(_) => Some(true),
@@ -288,7 +289,7 @@ fn a_plan_of_an_older_release_gets_no_idle_exit() {
             has_idle_gap: true,
             disturbs_input: false,
         };
-        run.assess(Risk::IdleExit)
+        Assessment::strongest(run.assess(Risk::IdleExit).into_iter())
     };
     assert!(matches!(assess(Some("reference-burst")), Assessment::Observed(_)));
     assert_eq!(assess(None), Assessment::NoEvidence);
@@ -324,7 +325,7 @@ fn without_fault(risk: Risk, spec: &StateSpec, run: &History, serial: &History) 
         has_idle_gap: false,
         disturbs_input: true,
     };
-    run.assess(risk)
+    Assessment::strongest(run.assess(risk).into_iter())
 }
 
 #[test]
@@ -383,13 +384,36 @@ fn copies_for_every_event_are_a_risk_and_one_of_them_is_enough() {
     assert_eq!(judge(ALL_PAID, &format!("{ALL_PAID}, order=e-0002")), (Violated, Some(false)));
 }
 
-#[cfg(feature = "servers")]
 #[test]
-fn the_risks_after_0_4_are_denied_only_by_name() {
-    let by_name = Risk::ALL.into_iter().filter(|risk| !risk.is_denied_by_all());
-    let names = Vec::from_iter(by_name.map(Risk::name));
-    assert_eq!(
-        names,
-        ["interleaving", "read-uncommitted", "start-latest", "leader-ack", "coalescing"]
-    );
+fn a_new_plan_finds_coalescing_in_each_topic_but_not_in_an_outbox() {
+    let run = history(3, &[output(ALL_PAID)]);
+    let burst = Some(String::from("burst"));
+    let mut spec = StateSpec { burst, defaults: Defaults::current(), ..StateSpec::default() };
+    spec.learned.batching.dependences = vec![
+        ("outbox".into(), Dependence::Snapshots("key".into())),
+        ("out".into(), Dependence::Snapshots("key".into())),
+        ("receipts".into(), Dependence::LatestPerKey),
+    ];
+    let coalesced = |table: &str| Assessment::Observed(Evidence::Coalesced { table: table.into() });
+    let expected = [Assessment::Absent, coalesced("out"), coalesced("receipts")];
+    assert_eq!(assess_coalescing(&spec, &run), expected);
+}
+
+#[test]
+fn a_changed_body_is_a_risk_unless_only_a_bad_message_has_it() {
+    let spec = StateSpec {
+        defaults: Defaults::current(),
+        bad_message_before: Some(2),
+        ..StateSpec::default()
+    };
+    for (event, expected) in [("e-0002", true), ("e-0004", false)] {
+        let call = json!({
+            "endpoint": "pay", "method": "POST", "events": [event], "is_write": true,
+            "status": 200, "is_effect": false, "changes_body": true,
+        });
+        let run = history(4, &[(1, json!({"http_call": call}))]);
+        let is_observed = matches!(assess_bodies(&spec, &run)[..], [Assessment::Observed(_)]);
+        assert_eq!(is_observed, expected, "{event}");
+        assert!(assess_bodies(&StateSpec::default(), &run).is_empty());
+    }
 }

@@ -49,7 +49,7 @@ enum Test {
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Ruling {
-    /// The service has stopped where it may, which `risks` reports.
+    /// The service has stopped, which `risks` fails unless that is allowed.
     Risk,
     Excused,
     /// A correct service and a bug can both cause it. Only the user knows which it is.

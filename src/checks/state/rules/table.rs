@@ -19,8 +19,9 @@ pub(crate) const RULES: &[Rule] = &[
     Rule {
         name: "stopped",
         meaning: "The service stalls, crashes or retries for ever at a bad message, an expired \
-            offset or a refused fetch, and the row belongs to its unfinished work. An event that \
-            was processed twice, or acknowledged without any effect, still fails.",
+            offset or a refused fetch, and the row belongs to its unfinished work. That fails \
+            as a risk, unless it is allowed. An event that was processed twice, or acknowledged \
+            without any effect, always fails.",
         example: "A consumer retries a batch for ever, because one name in it is too long. The \
             rows of the other events are missing.",
         test: Test::Risk(bad_message::waits_behind_stop),

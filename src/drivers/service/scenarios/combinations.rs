@@ -277,7 +277,7 @@ impl Builder<'_> {
             LONG_HOLD_MS.max(behaviour.ack_delay_ms.div_ceil(1000) * 1000 + SHORT_HOLD_MS);
         let ack = flow.first_of(Operation::Acknowledge);
         let acks_in_background = ack.is_some_and(|ack| !flow.steps[ack].is_per_event);
-        let denies_silence = service.state.deny.contains(&Risk::NoTimeout);
+        let denies_silence = service.state.denies(Risk::NoTimeout);
         Some(match (disruption, interaction.operation) {
             (Disruption::KilledBefore, _) if position == Position::NewGroup => 2 * SHORT_HOLD_MS,
             (Disruption::KilledBefore, Operation::Deliver | Operation::Acknowledge) => return None,

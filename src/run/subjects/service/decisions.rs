@@ -185,6 +185,10 @@ impl Services<'_> {
         Situation {
             deadline: self.time_limit(),
             may_stop: unit.state_check().is_some_and(StateSpec::excuses_stop),
+            stop_fails: unit
+                .state_check()
+                .zip(unit.risk_of_stop())
+                .is_some_and(|(spec, risk)| spec.fails_on(risk)),
             is_first_reference: self.is_first_reference(),
             is_self_managed: destination
                 .is_some_and(|name| self.state.consumption.is_self_managed(name)),
