@@ -173,6 +173,8 @@ def main() -> None:
     findings = report.get("service", {}).get("findings", [])
     groups = report.get("service", {}).get("inconclusive", [])
     risks = {risk["risk"] for risk in report.get("service", {}).get("risks", [])}
+    allowed = report.get("service", {}).get("allowed", [])
+    risks |= {entry.partition(":")[0].replace("-", "_") for entry in allowed}
     for expected in expectations:
         problems.extend(diagnosis_mismatches(expected, findings))
         problems.extend(setting_mismatches(expected, groups))

@@ -2,6 +2,7 @@
 //! damage. `tests/offline/recordings.rs` compares their verdicts with the expected ones.
 
 mod damage;
+mod defaults;
 mod survivors;
 
 use std::collections::BTreeSet;
@@ -11,6 +12,7 @@ use std::process::Command;
 use rayon::prelude::*;
 
 use crate::checks::state::changes::StateChanges;
+use crate::checks::state::risks::policy::Defaults;
 use crate::checks::state::rules::RULES;
 use crate::evidence::source::HistorySource;
 use crate::saved::{Evidence, read_evidence};
@@ -31,6 +33,20 @@ impl Recording {
         assert!(tar.status().expect("tar runs").success(), "{tar:?} failed");
         let name = definition.file_stem().expect("a name").to_string_lossy().into_owned();
         Self { name, evidence: read_evidence(&dir.path().join("out")).expect("a saved run") }
+    }
+
+    fn named(name: &str) -> Self {
+        Self::load(&Path::new(RECORDINGS).join(format!("{name}.txt")))
+    }
+
+    /// Changes the plan to that of a new run with these entries in `allow`.
+    fn adopt_defaults(&mut self, entries: &[&str]) {
+        for unit in &mut self.evidence.plan.units {
+            unit.update_state_check(|spec| {
+                spec.defaults = Defaults::current();
+                spec.allow = entries.iter().map(|entry| entry.parse().expect("an entry")).collect();
+            });
+        }
     }
 
     /// Empty for an overlap, which has no single comparison.

@@ -1,12 +1,14 @@
-//! Damages each recorded pass, and lists the damage with which it still passes. Any that
-//! `survivors.tsv` does not explain is a false pass.
+//! Damages each recorded pass, and lists the damage with which it still passes under the defaults
+//! of a new plan. Any that `survivors.tsv` does not explain is a false pass.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::damage::{Damage, Victim};
+use super::defaults::CASES;
 use super::{RECORDINGS, Recording, map_recordings};
 use crate::checks::state::changes::{RowChange, RuledChange, StateChanges};
 use crate::checks::state::failed_requests::failed_requests;
+use crate::checks::state::risks::policy::AllowEntry;
 use crate::checks::state::{StateSpec, recorded_tables};
 use crate::completion::limits::SERIAL_EVENTS;
 use crate::evidence::History;
@@ -16,8 +18,6 @@ use crate::manual;
 use crate::names::Outcome;
 use crate::names::event_id::ordinal_of;
 use crate::plan::Cell;
-use crate::verdict::CellReport;
-use crate::verdict::notices::Notice;
 use crate::verdict::run_report::{CellJudge, RunEvidence};
 
 /// A line of `survivors.tsv`.
@@ -45,23 +45,25 @@ fn allowances() -> Vec<Allowance> {
     text.lines().filter(|line| !line.starts_with('#')).map(parse).collect()
 }
 
-fn risks_of(report: &CellReport) -> BTreeSet<Notice> {
-    let notices = report.findings.iter().filter_map(Notice::of);
-    notices.filter(|notice| matches!(notice, Notice::Risk(_))).collect()
+/// What a recording must allow to pass. An allowed stop excuses all unfinished work, and has a test
+/// of its own.
+fn entries_of(recording: &str) -> Vec<&'static str> {
+    let cases = CASES.into_iter().filter(|(name, ..)| *name == recording);
+    let mut entries = Vec::from_iter(cases.flat_map(|(.., entries)| entries).copied());
+    entries.retain(|text| !text.parse::<AllowEntry>().expect("an entry").risk.is_about_stopping());
+    entries
 }
 
 fn survivors_of(mut recording: Recording) -> Vec<Survivor> {
+    let entries = entries_of(&recording.name);
+    recording.adopt_defaults(&entries);
     let plan = recording.evidence.plan.clone();
     let run = recording.evidence.run.clone();
     let source = HistorySource::Memory(&recording.evidence.histories);
     let mut judge = CellJudge::new(RunEvidence { plan: &plan, run: &run, source }, &plan);
     let mut survivors = Vec::new();
     for cell in &plan.cells {
-        let undamaged = judge.report(cell, &run);
-        let usual_risks = risks_of(&undamaged);
-        let has_stopped =
-            |risk: &Notice| matches!(risk, Notice::Risk(one) if one.is_about_stopping());
-        if undamaged.outcome != Outcome::Pass || usual_risks.iter().any(has_stopped) {
+        if judge.report(cell, &run).outcome != Outcome::Pass {
             continue;
         }
         let spec = plan.unit(&cell.subject).and_then(|unit| unit.state_check()).expect("a check");
@@ -76,8 +78,7 @@ fn survivors_of(mut recording: Recording) -> Vec<Survivor> {
                 recording.evidence.histories.insert(cell.subject.clone(), Ok(damaged.clone()));
                 let source = HistorySource::Memory(&recording.evidence.histories);
                 judge.judge_again(RunEvidence { plan: &plan, run: &run, source }, &cell.subject);
-                let report = judge.report(cell, &run);
-                if report.outcome == Outcome::Pass && risks_of(&report).is_subset(&usual_risks) {
+                if judge.report(cell, &run).outcome == Outcome::Pass {
                     let changes = [&usual_changes, &recording.changes(&cell.subject)];
                     let causes = causes(spec, damage, &victim, &damaged, changes);
                     survivors.push(Survivor {

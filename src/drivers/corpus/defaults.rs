@@ -1,0 +1,122 @@
+//! Judges recordings with the defaults of a new plan, with and without `allow`.
+
+use std::collections::BTreeSet;
+
+use super::Recording;
+use super::damage::{Damage, Victim};
+use crate::checks::state::risks::policy::Consequence;
+use crate::checks::state::risks::{Assessment, refused_writes};
+use crate::evidence::History;
+use crate::evidence::event::Event;
+use crate::evidence::source::HistorySource;
+use crate::names::Outcome::{self, Fail, Inconclusive, Pass};
+use crate::plan::Cell;
+use crate::verdict::{RunEvidence, judge_with_notes};
+
+/// A recording, a scenario, its outcome without `allow`, and the entries that it needs.
+pub(super) const CASES: [(&str, &str, Outcome, &[&str]); 7] = [
+    ("pulsar-correct", "tombstone", Fail, &["tombstone"]),
+    ("pulsar-correct", "malformed", Fail, &["malformed"]),
+    ("kafka-stored-offsets", "malformed", Fail, &["malformed"]),
+    ("kafka-dlq-table-asks", "traffic-content-long-field", Fail, &["bad-field"]),
+    ("pulsar-two-channels", "killed-after-publish-out-2", Fail, &["output-copies:{topic}-out"]),
+    ("kafka-latest-output-fixed", "old-event", Inconclusive, &["coalescing:{topic}-out"]),
+    (
+        "kafka-trip-saga-fixed",
+        "overlap-3a",
+        Inconclusive,
+        &["interleaving:places", "interleaving:trips"],
+    ),
+];
+
+impl Recording {
+    /// Keeps only the cell of this scenario.
+    fn of_scenario(name: &str, scenario: &str) -> Self {
+        let mut recording = Self::named(name);
+        recording.evidence.plan.cells.retain(|cell| cell.scenario == format!("try/{scenario}"));
+        recording
+    }
+
+    fn cell(&self) -> &Cell {
+        self.evidence.plan.cells.first().expect("a recorded scenario")
+    }
+
+    fn history(&self, unit_id: &str) -> History {
+        self.evidence.histories[unit_id].clone().expect("a history")
+    }
+
+    fn replace_subject(&mut self, history: History) {
+        let unit_id = self.cell().subject.clone();
+        self.evidence.histories.insert(unit_id, Ok(history));
+    }
+
+    /// The outcome of the first cell, and the entries that it needs, whether it has them or not.
+    fn judge_allowing(&mut self, entries: &[&str]) -> (Outcome, Vec<String>) {
+        self.adopt_defaults(entries);
+        let recorded = &self.evidence;
+        let source = HistorySource::Memory(&recorded.histories);
+        let evidence = RunEvidence { plan: &recorded.plan, run: &recorded.run, source };
+        let (report, notes) = judge_with_notes(evidence, &recorded.root_hash);
+        let weighed = notes[&self.cell().id].allow_entries.iter();
+        let needed = weighed.filter(|(_, consequence)| *consequence != Consequence::Reported);
+        (report.cells[0].outcome, needed.map(|(entry, _)| entry.to_string()).collect())
+    }
+}
+
+fn assert_needs(recording: &mut Recording, outcome: Outcome, entries: &[&str]) {
+    let needed = Vec::from_iter(entries.iter().map(ToString::to_string));
+    let name = recording.name.clone();
+    assert_eq!(recording.judge_allowing(entries), (Pass, needed.clone()), "{name}");
+    let others = ["refused-fetch", "output-copies:other", "coalescing:other", "changed-body:other"];
+    assert_eq!(recording.judge_allowing(&others), (outcome, needed.clone()), "{name}");
+    assert_eq!(recording.judge_allowing(&[]), (outcome, needed), "{name}");
+}
+
+#[test]
+fn harm_fails_and_a_possible_design_asks_until_it_is_allowed() {
+    for (name, scenario, outcome, entries) in CASES {
+        assert_needs(&mut Recording::of_scenario(name, scenario), outcome, entries);
+    }
+}
+
+#[test]
+fn a_repeated_key_with_another_body_fails_until_it_is_allowed() {
+    let mut recording = Recording::of_scenario("kafka-correct", "http-pay-response-lost");
+    let mut records = recording.history(&recording.cell().subject).records().to_vec();
+    for record in &mut records {
+        if let Event::HttpCall(call) = &mut record.event {
+            call.changes_body = !call.is_effect;
+        }
+    }
+    recording.replace_subject(History::from_records(records));
+    assert_needs(&mut recording, Fail, &["changed-body:pay"]);
+}
+
+#[test]
+fn an_allowed_stop_excuses_no_harm_to_an_earlier_event() {
+    let mut recording = Recording::of_scenario("pulsar-correct", "tombstone");
+    let history = recording.history(&recording.cell().subject);
+    let reference = recording.history(&recording.cell().baseline);
+    let victim = Victim { event: "e-0003", history: &history, reference: &reference };
+    for damage in [Damage::Loss, Damage::Repetition] {
+        recording.replace_subject(victim.damaged(damage).expect("a processed event"));
+        assert_eq!(recording.judge_allowing(&["tombstone"]).0, Fail, "{damage:?}");
+    }
+}
+
+/// The errors of these runs are injected, but their traffic is that of a refusal.
+#[test]
+fn a_swallowed_refusal_loses_its_event_and_a_dead_letter_does_not() {
+    let lost_in = |name: &str, scenario: &str| {
+        let recording = Recording::of_scenario(name, scenario);
+        let mut lost = BTreeSet::new();
+        for assessment in refused_writes::assess(&recording.history(&recording.cell().subject)) {
+            if let Assessment::Observed(evidence) = assessment {
+                lost.extend(evidence.events());
+            }
+        }
+        Vec::from_iter(lost)
+    };
+    assert_eq!(lost_in("kafka-swallow", "commit-fails"), ["e-0007"]);
+    assert!(lost_in("pulsar-correct", "keeps-failing").is_empty());
+}
