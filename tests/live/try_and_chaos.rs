@@ -132,6 +132,19 @@ fn chaos_fails_a_faulty_service_on_pulsar() {
 mod extended {
     use super::*;
 
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_stop_at_a_bad_message_fails_unless_it_is_allowed() {
+        let options = "--broker kafka --env VALIDATE=no --only tombstone,malformed";
+        let line = format!("try {options} --allow tombstone {}", service_arguments("inbox"));
+        let output = run_line(&line, &[]);
+        let cells = verified_cells(&output, 1);
+        expect_cell(&cells, "try/tombstone", "pass", &[]);
+        let stopped = expect_cell(&cells, "try/malformed", "fail", &[]);
+        assert_eq!(failed_checks(stopped), ["risk.malformed"]);
+        assert!(output.stdout.contains("allow: [tombstone, malformed]"), "{}", output.stdout);
+    }
+
     /// The steps of this seed are far apart, so the runner keeps events for the second one.
     #[test]
     #[ignore = "needs a container engine"]
@@ -146,8 +159,9 @@ mod extended {
     #[test]
     #[ignore = "needs a container engine"]
     fn a_complete_try_passes_a_correct_service_on_kafka() {
-        let cells =
-            run_and_verify(&format!("try --broker kafka {}", default_arguments("inbox")), 0);
+        // The service stops at bad messages, so no crash follows them.
+        let options = "--broker kafka --env VALIDATE=no --allow tombstone,malformed,bad-field";
+        let cells = run_and_verify(&format!("try {options} {}", default_arguments("inbox")), 0);
         let scenarios: Vec<&str> =
             cells.iter().filter_map(|cell| cell["scenario"].as_str()).collect();
         let expected: Vec<String> = SCENARIOS.split(' ').map(|id| format!("try/{id}")).collect();

@@ -53,6 +53,8 @@ class Design:
         workload = ("--samples", self.samples) if self.samples else ("--message", self.message)
         return [
             *("--broker", self.broker, *workload, "--deny", risks),
+            # Most of these services validate too little to get past every bad field.
+            *("--allow", "bad-field"),
             *shlex.split(self.options),
             *("--", "python3", *self.command()),
         ]

@@ -68,9 +68,11 @@ fn try_payments_service(
 #[ignore = "needs a container engine"]
 fn try_judges_a_service_with_text_uuid_or_integer_ids() {
     install_dependencies();
+    // The program validates no message, and keeps the defaults of KafkaJS.
+    let allow = ["--allow", "tombstone,malformed,bad-field,refused-fetch,slow-handler"];
     for id_format in [TEXT_ID, ("uuid", r#""{uuid}""#), ("integer", "{integer}")] {
         let (exit_code, printed) =
-            try_payments_service("fixtures/programs/payments/payments.js", id_format, &[]);
+            try_payments_service("fixtures/programs/payments/payments.js", id_format, &allow);
         assert_eq!(exit_code, 0, "{printed}");
         assert!(printed.contains("error-commit-") && !printed.contains("Skipped"), "{printed}");
         assert!(!printed.contains("at a chosen event: no event id"), "{printed}");
