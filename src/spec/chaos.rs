@@ -25,6 +25,8 @@ pub(crate) const DEFAULT_STEPS: u32 = 10;
 pub(crate) const COVERING_STEPS: u32 = 30;
 /// The same, and also enough for every action on an HTTP request.
 pub(crate) const COVERING_STEPS_WITH_HTTP: u32 = 45;
+/// The further steps that cover the kinds of a Pulsar cluster.
+pub(crate) const PULSAR_CLUSTER_STEPS: u32 = 10;
 pub(crate) const MAX_STEPS: u32 = 1000;
 pub(crate) const DEFAULT_OUTAGE_S: u64 = 10;
 

@@ -60,7 +60,7 @@ pub(crate) struct ChaosArguments {
     /// Give a service's events these variations, separated by commas. The schedule stays the same.
     #[arg(long, value_name = "VARIATIONS", value_delimiter = ',', value_parser = property_parser())]
     traffic: Vec<Property>,
-    /// Schedule this many faults. Defaults to 30, or to more in a long run.
+    /// Schedule this many faults. Defaults to 30, or to more for further kinds or a long run.
     #[arg(long, value_name = "N")]
     #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MAX_STEPS)))]
     fault_count: Option<u32>,

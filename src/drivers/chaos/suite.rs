@@ -15,36 +15,14 @@ use crate::drivers::service::description::Service;
 use crate::names::BrokerKind;
 use crate::spec::FaultSpec;
 use crate::spec::chaos::{
-    COVERING_STEPS, COVERING_STEPS_WITH_HTTP, ChaosSpec, Environment, MAX_STEPS, StepKind,
+    COVERING_STEPS, COVERING_STEPS_WITH_HTTP, ChaosSpec, Environment, MAX_STEPS,
+    PULSAR_CLUSTER_STEPS, StepKind,
 };
 use crate::spec::duration::DurationSpec;
 use crate::suite::handler::EventSelector;
 
 /// Below the size limit of a suite file, with room for edits.
 const MAX_PRINTED_BYTES: usize = 1_000_000;
-/// Frozen: another kind here would change the schedule of every released command line.
-const DEFAULT_KINDS: [StepKind; 20] = [
-    StepKind::Kill,
-    StepKind::Terminate,
-    StepKind::Freeze,
-    StepKind::Stall,
-    StepKind::ScaleUp,
-    StepKind::ScaleDown,
-    StepKind::Cut,
-    StepKind::DropFrame,
-    StepKind::DelayFrame,
-    StepKind::ErrorResponse,
-    StepKind::BrokerRestart,
-    StepKind::DatabaseRestart,
-    StepKind::Unload,
-    StepKind::LeaderLoss,
-    StepKind::Partition,
-    StepKind::SqlError,
-    StepKind::Outage,
-    StepKind::Refuse,
-    StepKind::Duplicate,
-    StepKind::Http,
-];
 /// With `near-copy`, one in this many events has a copy.
 const COPY_INTERVAL: u32 = 7;
 const DEFAULT_KEYS: u32 = 1024;
@@ -115,7 +93,10 @@ impl ChaosSuite {
         let scaled = self.duration_ms.map_or(self.events / 16_000, |ms| (ms / 4000) as u32);
         let faults = self.fault_kinds();
         let has_http = faults.contains(&StepKind::Http);
-        let fewest = if has_http { COVERING_STEPS_WITH_HTTP } else { COVERING_STEPS };
+        let mut fewest = if has_http { COVERING_STEPS_WITH_HTTP } else { COVERING_STEPS };
+        if self.faults.is_empty() && faults.iter().any(|kind| kind.needs_pulsar_cluster()) {
+            fewest += PULSAR_CLUSTER_STEPS;
+        }
         let count = self.fault_count.unwrap_or(scaled.clamp(fewest, MAX_STEPS));
         let outage = self.outage_s.map(|seconds| DurationSpec::Ms(u64::from(seconds) * 1000));
         let mut scenarios = Vec::new();
@@ -132,14 +113,14 @@ impl ChaosSuite {
         scenarios
     }
 
-    /// The chosen kinds, or the defaults that apply. A suite must list them, as some are opt-in.
+    /// The chosen kinds, or all that apply. A suite must list them, as some are opt-in.
     pub(crate) fn fault_kinds(&self) -> Vec<StepKind> {
         if !self.faults.is_empty() {
             return self.faults.clone();
         }
         let Scenario { brokers, topology, workers, .. } = self.scenario("", self.events, None);
         let environment = Environment::for_consumer(brokers[0], &topology, &workers[CONSUMER]);
-        let mut kinds = DEFAULT_KINDS.to_vec();
+        let mut kinds = StepKind::ALL.to_vec();
         kinds.retain(|kind| kind.missing_requirement(environment).is_none() && self.allows(*kind));
         kinds
     }

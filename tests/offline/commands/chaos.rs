@@ -80,6 +80,30 @@ fn the_opt_in_faults_are_listed_where_they_apply() {
 }
 
 #[test]
+fn a_default_seed_on_a_pulsar_cluster_draws_every_kind_that_applies() {
+    for (subject, lacking) in [
+        ("--seed 1..3", &["http", "refuse"][..]),
+        ("--seed 1..3 --output out -- true", &["http"]),
+        ("--seed 1..3 --output out --http pay --env URL={http:pay} -- true", &[]),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        chaos(dir.path(), &format!("--broker pulsar --nodes 2 {subject}")).expect_exit_code(3);
+        let plan = read_plan(dir.path());
+        for cell in &plan.cells {
+            let unit = plan.units.iter().find(|unit| unit.id == cell.subject).unwrap();
+            let fault = serde_json::json!(unit.faults[0]);
+            let steps = fault["chaos"]["steps"].as_array().unwrap();
+            let is_drawn = |kind: &str| steps.iter().any(|step| step["fault"] == kind);
+            let listed = fault["chaos"]["faults"].as_array().unwrap();
+            assert!(listed.iter().all(|kind| is_drawn(kind.as_str().unwrap())), "{fault}");
+            for kind in ["bookie_loss", "zookeeper_loss", "move_topic", "http", "refuse"] {
+                assert_eq!(is_drawn(kind), !lacking.contains(&kind), "{kind}: {subject}");
+            }
+        }
+    }
+}
+
+#[test]
 fn order_is_checked_only_where_pulsar_guarantees_it() {
     let dir = tempfile::tempdir().unwrap();
     for (subscription, is_checked) in [("failover", false), ("shared", false), ("key_shared", true)]
