@@ -381,8 +381,9 @@ pub struct KnownReport {
     pub version: String,
     pub reason: String,
     pub url: String,
-    /// Expiry date (UTC, inclusive).
-    pub expires: String,
+    /// Expiry date (UTC, inclusive). Absent if the entry only explains its failure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires: Option<String>,
     pub occurs: DeviationFrequency,
     pub status: KnownStatus,
 }
@@ -395,6 +396,8 @@ pub enum KnownStatus {
     Shown,
     /// The check failed, and the run started after the expiry date.
     Expired,
+    /// The check failed as declared, but no entry accepts that.
+    Unaccepted,
     /// The check passed.
     NotShown,
     /// The evidence is inconclusive.

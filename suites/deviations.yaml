@@ -1,5 +1,6 @@
 # yaml-language-server: $schema=../fixtures/schemas/deviations.schema.json
 # Known client deviations across scenarios. Each was observed in a run.
+# No entry in these suites has `expires`, so each explains a failure and none accepts it.
 kind: deviations
 deviations:
   - &dead-batch
@@ -8,7 +9,6 @@ deviations:
     for: {client: pulsar-client-python, versions: "<=3.13.0"}
     reason: dead-lettering one message also sends the acknowledged messages of its batch to the DLQ
     url: https://github.com/apache/pulsar-client-cpp/blob/v4.2.0/lib/ConsumerImpl.cc
-    expires: 2027-06-30
     occurs: always
   - <<: *dead-batch
     check: conserved
@@ -20,7 +20,6 @@ deviations:
       after a lost response the next record reuses the previous sequence number, so the broker
       acknowledges it as a duplicate and never stores it
     url: https://github.com/tulios/kafkajs/blob/v2.2.4/src/producer/sendMessages.js
-    expires: 2027-06-30
     occurs: sometimes
   - <<: *number-used-twice
     check: effects
@@ -37,7 +36,6 @@ deviations:
       after the group coordinator restarts, the client loses its partitions and never rejoins
       (librdkafka 2.12.1); it must be restarted
     url: https://github.com/confluentinc/confluent-kafka-dotnet/issues/1726
-    expires: 2027-06-30
     occurs: sometimes
   - <<: *out-of-its-group
     check: effects
@@ -46,5 +44,4 @@ deviations:
     for: {client: kafkajs, versions: "<=2.2.4"}
     reason: each message is sent and retried separately, in any order
     url: https://github.com/tulios/kafkajs/blob/v2.2.4/src/producer/sendMessages.js
-    expires: 2027-06-30
     occurs: sometimes

@@ -9,9 +9,11 @@ import subprocess
 import sys
 import tempfile
 from collections import defaultdict
+from pathlib import Path
 from typing import Any
 
-SELECTION = ["suites", "--profile", "all", "--workers", "all"]
+SELECTION = ["--profile", "all", "--workers", "all", "suites"]
+ACCEPT_DEVIATIONS = Path(__file__).with_name("accept-deviations")
 # The cheapest worker comes first, and the one with the most features second.
 WORKERS = ["rust", "java", "python", "go", "node"]
 # These need clock skew, which is not implemented.
@@ -54,7 +56,11 @@ def run(binary: str, options: list[str], only_plan: bool) -> int:
     if only_plan:
         return subprocess.call([binary, "plan", *SELECTION, *options])
     out = tempfile.mkdtemp(prefix="ackproof-scenarios.")
-    exit_code = subprocess.call([binary, "run", *SELECTION, *options, "--out", out])
+    plan = subprocess.check_output([binary, "plan", *SELECTION, *options, "--json"])
+    with tempfile.NamedTemporaryFile(suffix=".yaml") as accepted:
+        subprocess.run([ACCEPT_DEVIATIONS], input=plan, stdout=accepted, check=True)
+        command = [binary, "run", *SELECTION, accepted.name, *options, "--out", out]
+        exit_code = subprocess.call(command)
     if exit_code == 0:
         shutil.rmtree(out)
     return exit_code

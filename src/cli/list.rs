@@ -25,7 +25,8 @@ use crate::suite::{self, LoadedFiles, Problem, descriptions, scenario_id};
 #[derive(Debug, Args)]
 pub struct Arguments {
     /// Load suites from these files or directories. Defaults to ./suites, then ./pins.yaml, then
-    /// the built-in suites. Pins without any suite apply to the built-in suites.
+    /// the built-in suites, and adds ./deviations.yaml. Pins and deviations without any suite apply
+    /// to the built-in suites.
     paths: Vec<PathBuf>,
     /// List only the scenarios of this profile.
     #[arg(long)]

@@ -5,6 +5,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, ToSpan};
+
 use super::arguments::command_line;
 use super::run::{self, RunRequest};
 use super::{exit, output};
@@ -133,7 +136,7 @@ fn prepare_scenarios(
     }
     for (name, source) in &files {
         let temporary = dir.join(format!(".{name}.{}", std::process::id()));
-        fs::write(&temporary, embedded::text(source))?;
+        fs::write(&temporary, with_accepted_deviations(embedded::text(source)))?;
         fs::rename(&temporary, dir.join(name))?;
     }
     let paths: Vec<PathBuf> = files.iter().map(|(name, _)| dir.join(name)).collect();
@@ -146,6 +149,14 @@ fn prepare_scenarios(
     };
     let command = equivalent_command(&paths, &workers, &request);
     Ok(RunRequest { paths, workers, request, manner: RunOptions::new(target.out.clone()), command })
+}
+
+/// Gives each deviation an expiry date a year from today. This command tests a worker, so a defect
+/// of its client library must not fail it on any date.
+fn with_accepted_deviations(text: &str) -> String {
+    let today = TimeZone::UTC.to_datetime(Timestamp::now()).date();
+    let expires = today.saturating_add(1_i32.years());
+    text.replace("\n    occurs:", &format!("\n    expires: {expires}\n    occurs:"))
 }
 
 /// Selects only the brokers that the workers have a client for.
@@ -220,6 +231,21 @@ fn print_untested_capabilities(manifest: &WorkerManifest, tested: &BTreeSet<Stri
                 client.library,
                 untested.join(", ")
             ));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_deviations_of_a_library_do_not_fail_its_worker() {
+        for (_, (name, source)) in DEVIATION_FILES {
+            let text = with_accepted_deviations(embedded::text(source));
+            let loaded = suite::load_texts(&[(name, text.as_str())]);
+            let entries = &loaded.deviations[0].file.deviations;
+            assert!(entries.iter().all(|entry| entry.expires.is_some()), "{text}");
         }
     }
 }

@@ -13,7 +13,8 @@ use crate::plan::{Request, SubjectMode};
 #[derive(Debug, Args)]
 pub(super) struct SelectionArguments {
     /// Load suites from these files or directories. Defaults to ./suites, then ./pins.yaml, then
-    /// the built-in suites. Pins without any suite apply to the built-in suites.
+    /// the built-in suites, and adds ./deviations.yaml. Pins and deviations without any suite apply
+    /// to the built-in suites.
     paths: Vec<PathBuf>,
     /// Use a built-in worker (rust, java, python, go, node or all), or a directory that has a
     /// worker.yaml or subdirectories that do. Defaults to rust, or to all in an ackproof

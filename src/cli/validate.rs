@@ -22,8 +22,8 @@ use crate::suite::{self, LoadedFiles, Problem};
 /// Options of `ackproof validate`.
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// Check these files or directories. Defaults to ./suites, then ./pins.yaml, and to the service
-    /// file ./ackproof.yaml.
+    /// Check these files or directories. Defaults to ./suites, then ./pins.yaml, and to
+    /// ./deviations.yaml and the service file ./ackproof.yaml.
     paths: Vec<PathBuf>,
     /// Check a built-in worker or the manifests in this directory. Defaults to ./fixtures/workers,
     /// then all built-in workers.
@@ -87,7 +87,7 @@ pub fn run(arguments: &Arguments, ci: CiSystem) -> u8 {
     }
     let mut paths = arguments.paths.clone();
     if paths.is_empty() {
-        paths.extend(defaults::local_path());
+        paths.extend(defaults::local_paths());
         paths.extend(service_file::default_file(Path::new("")));
     }
     if paths.is_empty() {

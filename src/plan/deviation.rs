@@ -1,6 +1,8 @@
 //! Finds the known issues and the version-specific checks (`expect_for`) that apply to a cell.
 //! Only pinned versions count here. The verdict compares the versions that were actually reported.
 
+use jiff::civil::Date;
+
 use super::candidates::LoadedScenario;
 use super::unit::UnitTarget;
 use super::{Expectation, KnownIssue};
@@ -39,7 +41,7 @@ fn parse_issue(spec: ScenarioDeviationSpec) -> Option<KnownIssue> {
         check: spec.check,
         reason: spec.reason.trim().to_owned(),
         url: spec.url,
-        expires: spec.expires.parse().ok()?,
+        expires: spec.expires.map(|date| date.parse::<Date>()).transpose().ok()?,
         occurs: spec.occurs,
     })
 }

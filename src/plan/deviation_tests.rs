@@ -81,7 +81,7 @@ fn cells_have_the_known_issues_of_their_pinned_versions() {
     assert_eq!(issue.url, "https://issues.example.org/2");
     assert_eq!(issue.occurs, DeviationFrequency::Always);
     assert_eq!(issue.reason, "for this fixture");
-    assert_eq!(issue.expires.to_string(), "2028-02-29");
+    assert_eq!(issue.expires.unwrap().to_string(), "2028-02-29");
 }
 
 #[test]
@@ -172,7 +172,7 @@ fn every_field_of_a_deviation_changes_the_plan() {
         }),
         ("reason", |loaded| by_version(loaded).known[0].reason.push('!')),
         ("url", |loaded| by_version(loaded).known[0].url.push('9')),
-        ("expires", |loaded| by_version(loaded).known[0].expires = String::from("2027-07-01")),
+        ("expires", |loaded| by_version(loaded).known[0].expires = None),
         ("occurs", |loaded| by_version(loaded).known[0].occurs = DeviationFrequency::Always),
         ("deviations", |loaded| drop(loaded.deviations.pop())),
         ("scenarios", |loaded| drop(loaded.deviations[0].file.deviations[0].scenarios.pop())),
@@ -235,4 +235,16 @@ fn ambiguous_and_overlapping_expectations_are_errors() {
                 overlaps with the expectation for server kafka >=4.1, <4.3\")";
     assert_eq!(overlapping.len(), 1, "{overlapping:?}");
     assert!(overlapping[0].contains(text), "{overlapping:?}");
+}
+
+/// An installed binary must not change its verdicts with the date.
+#[test]
+fn no_built_in_deviation_accepts_its_failure() {
+    let loaded = load(&["suites"]);
+    let scenarios = candidates::loaded_scenarios(&loaded);
+    let issues = Vec::from_iter(scenarios.iter().flat_map(|scenario| &scenario.known_issues));
+    assert!(!issues.is_empty());
+    for issue in issues {
+        assert_eq!(issue.expires, None, "{}", issue.reason);
+    }
 }

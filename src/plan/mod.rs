@@ -267,8 +267,9 @@ pub struct KnownIssue {
     pub versions: VersionRange,
     pub reason: String,
     pub url: String,
-    /// The last day, UTC, on which it is accepted.
-    pub expires: Date,
+    /// The last day, UTC, on which it is accepted. Without one, it only explains its failure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires: Option<Date>,
     pub occurs: DeviationFrequency,
 }
 

@@ -9,8 +9,8 @@ use super::service::page;
 use super::service::sections::{Detail, UNLIMITED};
 use super::text::{self, escape_line, escape_short};
 use super::{
-    HTML_FILE, JSON_FILE, JUNIT_FILE, RunDetails, SUMMARY_FILE, control_kinds, crash_map, notices,
-    server_config, upgrade_steps, wording,
+    HTML_FILE, JSON_FILE, JUNIT_FILE, RunDetails, SUMMARY_FILE, acceptance, control_kinds,
+    crash_map, notices, server_config, upgrade_steps, wording,
 };
 use crate::names::Outcome;
 use crate::names::setting_names::SettingNames;
@@ -115,6 +115,11 @@ fn render_cells(
     }
     if !report.counts_as_failure(Outcome::Known) {
         lines.extend(known_deviations(&report.cells, style));
+    }
+    let entries = acceptance::document(notes.values());
+    if !entries.is_empty() {
+        lines.extend([String::new(), acceptance::INSTRUCTION.to_owned(), String::new()]);
+        lines.extend(entries);
     }
     lines.extend(expectation_only_note(&report.cells));
     for (cell_id, steps) in upgrade_steps::by_cell(notes) {

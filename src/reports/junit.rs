@@ -8,7 +8,7 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::text::{self, escape_line};
-use super::{Diagnostics, control_kinds, long_runs, notices, wording};
+use super::{Diagnostics, acceptance, control_kinds, long_runs, notices, wording};
 use crate::names::{Cause, Outcome};
 use crate::verdict::notices::Notice;
 use crate::verdict::{CellReport, RunReport};
@@ -181,6 +181,10 @@ fn description(cell: &CellReport, diagnostics: &Diagnostics) -> String {
     blocks.extend(service::description(diagnostics, cell));
     if cell.outcome == Outcome::Fail {
         blocks.reverse();
+    }
+    let entries = acceptance::document(diagnostics.notes.get(&cell.id));
+    if !entries.is_empty() {
+        blocks.extend([acceptance::INSTRUCTION.to_owned(), entries.join("\n")]);
     }
     // Each line is already truncated, but there can be many lines.
     let escape =

@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 use super::ci_log::{Syntax, escape_commands};
 use super::wording::{self, format_seconds};
 use super::{
-    Diagnostics, control_kinds, crash_map, long_runs, notices, server_config, text, upgrade_steps,
+    Diagnostics, acceptance, control_kinds, crash_map, long_runs, notices, server_config, text,
+    upgrade_steps,
 };
 use crate::checks::format_count;
 use crate::names::Outcome;
@@ -38,6 +39,7 @@ pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> Stri
     parts.extend(section("Expected losses observed", expected_losses(report)));
     let known = cell_items(report, |one| one.known.iter().map(wording::known_deviation).collect());
     parts.extend(section("Known deviations", known));
+    parts.extend(section(acceptance::TITLE, accepting_entries(diagnostics)));
     let expectations =
         cell_items(report, |one| one.expectations.iter().map(wording::expectation).collect());
     parts.extend(section("Version-specific expectations", expectations));
@@ -197,6 +199,14 @@ fn explanations(report: &RunReport, diagnostics: &Diagnostics, outcome: Outcome)
         blocks.push(format!("### {title}\n\n{}\n", indented.join("\n")));
     }
     blocks
+}
+
+fn accepting_entries(diagnostics: &Diagnostics) -> Vec<String> {
+    let entries = acceptance::document(diagnostics.notes.values());
+    if entries.is_empty() {
+        return entries;
+    }
+    vec![format!("{}\n\n```yaml\n{}\n```", acceptance::INSTRUCTION, entries.join("\n"))]
 }
 
 fn expected_losses(report: &RunReport) -> Vec<String> {

@@ -11,6 +11,7 @@ use crate::verdict::RunReport;
 use crate::verdict::notes::{self, NotesByCell};
 use crate::verdict::series::TimeSeries;
 
+mod acceptance;
 mod broker_errors;
 pub(crate) mod cell_progress;
 pub(crate) mod checksum;

@@ -276,12 +276,14 @@ pub fn known_deviation(issue: &KnownReport) -> String {
     let status = match status {
         KnownStatus::Shown => "was observed",
         KnownStatus::Expired => "was observed, but the deviation has EXPIRED",
+        KnownStatus::Unaccepted => "was observed, and is not accepted",
         KnownStatus::NotShown => "was not observed",
         KnownStatus::Undecided => "was inconclusive",
     };
+    let expiry = expires.as_ref().map(|date| format!(", expiry date {date}")).unwrap_or_default();
     escape_line(&format!(
-        "{check} in {of} {versions} (tested: {version}) {status}; occurs {occurs}, expiry date \
-         {expires}: {reason} {url}"
+        "{check} in {of} {versions} (tested: {version}) {status}; occurs {occurs}{expiry}: \
+         {reason} {url}"
     ))
 }
 

@@ -209,7 +209,7 @@ fn decide(
     excused.extend(prevented.iter().map(|finding| finding.check.as_str()));
     match repetitions.status(&excused) {
         UnitStatus::Failed(reason) => {
-            return Ok(Verdict::new(Outcome::Fail, format!("{reason}{}", known.expiry_notes())));
+            return Ok(Verdict::new(Outcome::Fail, format!("{reason}{}", known.failure_notes())));
         }
         UnitStatus::Invalid(problem) | UnitStatus::Inconclusive(problem) => return Err(problem),
         UnitStatus::Passed => {}

@@ -1,22 +1,60 @@
 //! Finds the known issues that apply to a cell's versions, and whether each of them occurred.
-//! Expiry is measured against the day on which the run started, so a later verdict is the same.
+//! Only an issue with an expiry date excuses its failure. Expiry is measured against the day on
+//! which the run started, so a later verdict is the same.
 
 use std::collections::BTreeSet;
 
-use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
+use jiff::{Timestamp, ToSpan};
 
 use super::cell::{client_version, server_version};
 use super::unit::JudgedUnit;
 use super::validity::EvidenceProblem;
-use super::{KnownReport, KnownStatus, RunRecord};
+use super::{CellReport, KnownReport, KnownStatus, RunRecord};
 use crate::checks::{FindingResult, PinSubject};
 use crate::evidence::History;
-use crate::names::{Cause, ServerKind};
+use crate::names::{Cause, Outcome, ServerKind};
 use crate::plan::{Cell, KnownIssue};
 use crate::suite::deviations::DeviationFrequency;
 use crate::suite::version_range::RangeCoverage;
+
+/// How long a suggested entry accepts its failure.
+const ACCEPTED_MONTHS: i32 = 6;
+
+/// An entry for the user's deviations file, which would accept a failure.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Acceptance {
+    pub(crate) scenario: String,
+    pub(crate) issue: KnownIssue,
+    pub(crate) expires: Date,
+}
+
+/// The entries that would accept the explained failures of a cell.
+pub(super) fn acceptances(cell: &Cell, report: &CellReport, run: &RunRecord) -> Vec<Acceptance> {
+    // The scenario of a crash point is in no suite, so no entry can name it.
+    let can_accept = report.outcome == Outcome::Fail && cell.crash_point.is_none();
+    let Some(run_date) = start_date(run).filter(|_| can_accept) else { return Vec::new() };
+    let is_unaccepted = |issue: &&KnownIssue| {
+        report.known.iter().any(|reported| {
+            reported.status == KnownStatus::Unaccepted
+                && reported.check == issue.check
+                && reported.of == issue.of.to_string()
+                && reported.versions == issue.versions.to_string()
+        })
+    };
+    let accept = |issue: &KnownIssue| Acceptance {
+        scenario: cell.scenario.clone(),
+        issue: issue.clone(),
+        expires: run_date.saturating_add(ACCEPTED_MONTHS.months()),
+    };
+    cell.known.iter().filter(is_unaccepted).map(accept).collect()
+}
+
+fn start_date(run: &RunRecord) -> Option<Date> {
+    let started = run.started.parse::<Timestamp>().ok()?;
+    Some(TimeZone::UTC.to_datetime(started).date())
+}
 
 /// The known issues whose version range includes a cell's version.
 pub(super) struct KnownIssues {
@@ -33,11 +71,10 @@ impl KnownIssues {
         if cell.known.is_empty() {
             return Ok(Self { issues: Vec::new() });
         }
-        let Ok(started) = run.started.parse::<Timestamp>() else {
+        let Some(run_date) = start_date(run) else {
             let reason = format!("invalid start time in the run record: {}", run.started);
             return Err(EvidenceProblem::new(Cause::RunnerError, reason));
         };
-        let run_date = TimeZone::UTC.to_datetime(started).date();
         let history = subject.and_then(|subject| subject.history.as_ref());
         let issues = cell.known.iter().filter_map(|issue| {
             Some(KnownReport {
@@ -47,12 +84,17 @@ impl KnownIssues {
                 versions: issue.versions.to_string(),
                 reason: issue.reason.clone(),
                 url: issue.url.clone(),
-                expires: issue.expires.to_string(),
+                expires: issue.expires.map(|date| date.to_string()),
                 occurs: issue.occurs,
                 status: status(issue, subject, run_date),
             })
         });
-        Ok(Self { issues: issues.collect() })
+        let mut issues = Vec::from_iter(issues);
+        // An entry that accepts a failure replaces those that explain it.
+        let dated = issues.iter().filter(|issue| issue.expires.is_some());
+        let accepted_checks = BTreeSet::from_iter(dated.map(|issue| issue.check.clone()));
+        issues.retain(|issue| issue.expires.is_some() || !accepted_checks.contains(&issue.check));
+        Ok(Self { issues })
     }
 
     fn with_status(&self, status: KnownStatus) -> impl Iterator<Item = &KnownReport> {
@@ -67,19 +109,24 @@ impl KnownIssues {
         observed.filter(|check| !expired.contains(check)).collect()
     }
 
-    /// A note on each expired issue, to append to the reason for a failure.
-    pub(super) fn expiry_notes(&self) -> String {
+    /// A note on each issue that occurred but is not accepted, to append to a failure's reason.
+    pub(super) fn failure_notes(&self) -> String {
         let note = |issue: &KnownReport| {
-            format!("; {} (expired after {})", describe_issue(issue), issue.expires)
+            let description = describe_issue(issue);
+            match &issue.expires {
+                Some(date) => format!("; {description} (expired after {date})"),
+                None => format!("; {description} (not accepted)"),
+            }
         };
-        self.with_status(KnownStatus::Expired).map(note).collect()
+        let expired = self.with_status(KnownStatus::Expired);
+        expired.chain(self.with_status(KnownStatus::Unaccepted)).map(note).collect()
     }
 
-    /// Describes the issues that are declared to occur always, but did not. They fail the cell.
+    /// Describes the accepted issues that should occur always, but did not. They fail the cell.
     pub(super) fn describe_absent(&self) -> Option<String> {
         let absent: Vec<String> = self
             .with_status(KnownStatus::NotShown)
-            .filter(|issue| issue.occurs == DeviationFrequency::Always)
+            .filter(|issue| issue.expires.is_some() && issue.occurs == DeviationFrequency::Always)
             .map(describe_issue)
             .collect();
         let advice = "did not occur: remove it or narrow its version range";
@@ -91,9 +138,10 @@ impl KnownIssues {
         let describe = |issue: &KnownReport| {
             let KnownReport { version, expires, url, .. } = issue;
             let description = describe_issue(issue);
-            format!("{description} (seen in {version}, accepted until {expires}): {url}")
+            let expires = expires.as_ref()?;
+            Some(format!("{description} (seen in {version}, accepted until {expires}): {url}"))
         };
-        let observed: Vec<String> = self.with_status(KnownStatus::Shown).map(describe).collect();
+        let observed = Vec::from_iter(self.with_status(KnownStatus::Shown).filter_map(describe));
         (!observed.is_empty()).then(|| observed.join("; "))
     }
 }
@@ -132,7 +180,11 @@ fn status(issue: &KnownIssue, subject: Option<&JudgedUnit<'_>>, run_date: Date) 
     let findings = subject.findings.iter().filter(|finding| finding.check == issue.check);
     let has_result = |result| findings.clone().any(|finding| finding.result == result);
     if has_result(FindingResult::Violated) {
-        if run_date > issue.expires { KnownStatus::Expired } else { KnownStatus::Shown }
+        match issue.expires {
+            None => KnownStatus::Unaccepted,
+            Some(last_day) if run_date > last_day => KnownStatus::Expired,
+            Some(_) => KnownStatus::Shown,
+        }
     } else if has_result(FindingResult::Holds) && !has_result(FindingResult::Indeterminate) {
         KnownStatus::NotShown
     } else {

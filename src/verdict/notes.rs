@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use super::chaos::NearestFault;
 use super::grounds::LocatedGround;
+pub(crate) use super::known_issues::Acceptance;
 use super::notices::UnitNotice;
 use super::pass_rate::Repetitions;
 pub(crate) use super::receipts::swap::UpgradeStep;
@@ -36,6 +37,8 @@ pub(crate) struct CellNotes {
     /// Under `try --against`, how the old version fared in a scenario that did not pass.
     pub(crate) old_version: Option<&'static str>,
     pub(crate) upgrade_steps: Vec<UpgradeStep>,
+    /// The entries that would accept its known failures.
+    pub(crate) acceptances: Vec<Acceptance>,
     /// One for each version of the broker that got a configuration file of the user's.
     pub(crate) settings: Vec<UsedConfig>,
 }

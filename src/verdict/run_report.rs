@@ -55,6 +55,7 @@ pub(crate) fn judge_with_notes(
         let cell_notes = CellNotes {
             ground: super::grounds::of_cell(cell, report, &units),
             old_version: old_versions.get(&cell.id).copied(),
+            acceptances: super::known_issues::acceptances(cell, report, run),
             ..CellNotes::of(cell, &units, report.outcome)
         };
         notes.insert(cell.id.clone(), cell_notes);

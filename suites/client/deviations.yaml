@@ -7,7 +7,6 @@ deviations:
     for: {client: pulsar-client-java, versions: "=4.2.4"}
     reason: on a partitioned topic, a nacked chunked message is not redelivered
     url: https://github.com/apache/pulsar/blob/v4.2.4/pulsar-client/src/main/java/org/apache/pulsar/client/impl/MultiTopicsConsumerImpl.java
-    expires: 2027-06-30
     occurs: always
   - &whole-batch
     scenarios: [client/pulsar-nack*-batch-*, client/pulsar-timeout-batch-*, client/pulsar-dlq-batch-*,
@@ -16,7 +15,6 @@ deviations:
     for: {client: pulsar, versions: "<=6.9.1"}
     reason: acknowledging one message acknowledges its whole batch
     url: https://github.com/streamnative/pulsar-rs/issues/345
-    expires: 2027-06-30
     occurs: sometimes
   - {<<: *whole-batch, check: conserved}
   - {<<: *whole-batch, check: deliveries}
@@ -27,7 +25,6 @@ deviations:
     for: {client: pulsar-client-python, versions: "<=3.13.0"}
     reason: a chunked message is not redelivered
     url: https://github.com/apache/pulsar-client-cpp/blob/main/lib/ConsumerImpl.cc
-    expires: 2027-06-30
     occurs: always
   - {<<: *chunks, check: drained}
   - {<<: *chunks, scenarios: [client/pulsar-timeout-chunked-*], check: conserved}
@@ -40,7 +37,6 @@ deviations:
     for: {client: pulsar-client-python, versions: "=3.13.0"}
     reason: acknowledged messages go to the DLQ with the rest of their batch
     url: https://github.com/apache/pulsar-client-cpp/blob/v4.2.0/lib/ConsumerImpl.cc
-    expires: 2027-06-30
     occurs: always
   - {<<: *acked-in-dlq, check: conserved}
   - &chunk-ack
@@ -49,7 +45,6 @@ deviations:
     for: {client: pulsar-client-go, versions: ">=0.20.0, <=0.21.0"}
     reason: a consumer with a retry topic cannot acknowledge a chunked message
     url: https://github.com/apache/pulsar-client-go/blob/v0.21.0/pulsar/consumer_multitopic.go
-    expires: 2027-06-30
     occurs: always
   - {<<: *chunk-ack, check: conserved}
   - &resend
@@ -58,7 +53,6 @@ deviations:
     for: {client: kafkajs, versions: "<=2.2.4"}
     reason: later sends overtake a send that waits for its retry
     url: https://github.com/tulios/kafkajs/blob/v2.2.4/src/producer/sendMessages.js
-    expires: 2027-06-30
     occurs: sometimes
   - &reused-sequence
     <<: *resend

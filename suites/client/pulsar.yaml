@@ -217,7 +217,6 @@ scenarios:
         for: {client: pulsar, versions: "<=6.9.1"}
         reason: acknowledging one message acknowledges its whole batch
         url: https://github.com/streamnative/pulsar-rs/issues/345
-        expires: 2027-06-30
         occurs: sometimes
       - {<<: *whole-batch, check: conserved}
 

@@ -50,7 +50,6 @@ scenarios:
         for: {server: pulsar, versions: "<5.0"}
         reason: a broker that closes a cursor does not store its ACKs inside a batch
         url: https://github.com/apache/pulsar/pull/26474
-        expires: 2027-06-30
         occurs: always
 
   # https://github.com/apache/pulsar/pull/25528
@@ -91,5 +90,4 @@ scenarios:
         for: {server: pulsar, versions: "<5.0"}
         reason: a broker sends the receipt of an ACK without waiting for the store
         url: https://github.com/apache/pulsar/pull/25528
-        expires: 2027-06-30
         occurs: sometimes

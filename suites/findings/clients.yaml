@@ -38,7 +38,6 @@ scenarios:
         for: {client: kafka-clients, versions: ">=4.3.0, <=4.4.0"}
         reason: the client auto-commits the record that is still being handled
         url: https://github.com/apache/kafka/blob/4.3.1/clients/src/main/java/org/apache/kafka/clients/consumer/internals/AsyncKafkaConsumer.java
-        expires: 2027-06-30
         occurs: sometimes
       - {<<: *early-commit, check: conserved}
 
@@ -74,7 +73,6 @@ scenarios:
         for: {client: rdkafka, versions: "=0.39.0"}
         reason: dropping the consumer polls and discards prefetched records, then commits them
         url: https://docs.rs/rdkafka/0.39.0/src/rdkafka/consumer/base_consumer.rs.html#762-781
-        expires: 2027-06-30
         occurs: sometimes
       - {<<: *polled-on-drop, check: conserved}
     controls:
@@ -110,7 +108,6 @@ scenarios:
         for: {client: pulsar, versions: "<=6.9.1"}
         reason: acknowledging one message acknowledges its whole batch
         url: https://github.com/streamnative/pulsar-rs/issues/345
-        expires: 2027-06-30
         occurs: always
       - {<<: *whole-batch, check: conserved}
 

@@ -58,7 +58,6 @@ scenarios:
         for: {server: pulsar, versions: ">=4.0"}
         reason: the broker discards the redelivery count when the last consumer disconnects
         url: https://github.com/apache/pulsar/issues/18239
-        expires: 2027-06-30
         occurs: always
 
   - id: b04-counted
@@ -87,13 +86,11 @@ scenarios:
         for: {server: pulsar, versions: ">=4.0"}
         reason: the broker discards the redelivery count when the last consumer disconnects
         url: https://github.com/apache/pulsar/issues/18239
-        expires: 2027-06-30
         occurs: always
       - check: deliveries
         for: {server: pulsar, versions: ">=4.0"}
         reason: the broker discards the redelivery count when the last consumer disconnects
         url: https://github.com/apache/pulsar/issues/18239
-        expires: 2027-06-30
         occurs: always
 
   - id: b04-cut

@@ -47,7 +47,6 @@ scenarios:
         for: {server: pulsar, versions: ">=4.0"}
         reason: the client converts the delay to an absolute time using its own clock
         url: https://github.com/apache/pulsar/issues/13567
-        expires: 2027-06-30
         occurs: always
 
   - id: b28-clock-ahead

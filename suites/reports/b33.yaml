@@ -82,5 +82,4 @@ scenarios:
         for: {client: pulsar, versions: ">=6.0, <7"}
         reason: the ACK call returns once the client has queued the ACK, before it is sent
         url: https://github.com/apache/pulsar/issues/10890
-        expires: 2027-06-30
         occurs: sometimes

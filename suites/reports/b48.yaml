@@ -104,7 +104,6 @@ scenarios:
         for: {client: rdkafka, versions: ">=0.30, <1"}
         reason: the client stores a record's offset for commit as soon as it delivers the record
         url: https://github.com/confluentinc/librdkafka/issues/2609
-        expires: 2027-06-30
         occurs: sometimes
       - check: conserved
         for: {client: confluent-kafka, versions: ">=2.12, <3"}
@@ -112,5 +111,4 @@ scenarios:
           the client uses librdkafka, which stores a record's offset for commit as soon as it
           delivers the record
         url: https://github.com/confluentinc/librdkafka/issues/2609
-        expires: 2027-06-30
         occurs: sometimes

@@ -63,11 +63,9 @@ scenarios:
         for: {server: kafka, versions: ">=2.0"}
         reason: the broker deletes an empty group's offsets after the configured retention period
         url: https://github.com/confluentinc/librdkafka/issues/1442
-        expires: 2027-06-30
         occurs: always
       - check: deliveries
         for: {server: kafka, versions: ">=2.0"}
         reason: the broker deletes an empty group's offsets after the configured retention period
         url: https://github.com/confluentinc/librdkafka/issues/1442
-        expires: 2027-06-30
         occurs: always

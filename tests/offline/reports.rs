@@ -385,6 +385,8 @@ fn every_schema_object_is_closed_and_requires_all_its_properties() {
                 // Only a question has them.
                 "/$defs/service/properties/inconclusive/items" => &["settings"],
                 "/$defs/service/properties/comparison" => &["accepted"],
+                // An entry that only explains a failure has none.
+                "/$defs/known" => &["expires"],
                 _ => &[],
             };
             assert_eq!(optional, expected, "{path} should require the others");

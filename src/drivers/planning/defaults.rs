@@ -17,20 +17,21 @@ use crate::suite::{self, LoadedFiles, Problem};
 
 pub(crate) const SUITES: &str = "suites";
 const PINS: &str = "pins.yaml";
+const DEVIATIONS: &str = "deviations.yaml";
 pub(in crate::drivers) const DEFAULT_SET: &str = "current";
 
 /// The suites that a command works on.
 pub(crate) struct Suites {
     pub(crate) loaded: LoadedFiles,
-    /// The user's files and directories.
+    /// The user's files and directories. Empty if they have neither suites nor pins.
     paths: Vec<PathBuf>,
     /// The directory of the built-in suites, if they are in use.
     built_in: Option<PathBuf>,
 }
 
 impl Suites {
-    /// Loads the paths, or else `suites` or `pins.yaml` in the working directory. Uses the built-in
-    /// suites if neither exists, or if the user's files have pins but no suite.
+    /// Loads the paths, or else the [`local_paths`]. Uses the built-in suites if there are none, or
+    /// if the user's files have pins or deviations but no suite.
     pub(crate) fn load(paths: &[PathBuf], workers: Option<&Path>) -> Self {
         Self::load_for(None, paths, workers)
     }
@@ -44,15 +45,18 @@ impl Suites {
         let workers = workers.map_or_else(worker_dirs::all, Path::to_path_buf);
         let mut paths = paths.to_vec();
         if paths.is_empty() {
-            paths.extend(local_path());
+            paths = local_paths();
         }
         let user = if paths.is_empty() {
             LoadedFiles::default()
         } else {
             planning::load_for(request, &paths, &workers)
         };
-        let only_pins = user.suites.is_empty() && user.problems.is_empty() && !user.pins.is_empty();
-        if !paths.is_empty() && !only_pins {
+        let has_pins = !user.pins.is_empty();
+        let is_overlay = user.suites.is_empty()
+            && user.problems.is_empty()
+            && (has_pins || !user.deviations.is_empty());
+        if !paths.is_empty() && !is_overlay {
             return Self { loaded: user, paths, built_in: None };
         }
         let Some(dir) = checkout::root().map(|root| root.join(SUITES)) else {
@@ -62,10 +66,13 @@ impl Suites {
             let problems = vec![Problem::in_request(Rule::NoSuiteFile, words)];
             return Self { loaded: LoadedFiles { problems, ..user }, paths, built_in: None };
         };
-        if only_pins {
+        if has_pins {
             let files: Vec<_> = user.pins.iter().map(|read| read.source.display.as_str()).collect();
             let files = files.join(", ");
             stderr::message(&format!("using the built-in suites with the pins in {files}"));
+        } else if is_overlay {
+            stderr::message("using the built-in suites with your deviations");
+            paths.clear();
         } else {
             stderr::message("using the built-in suites: ./suites does not exist");
         }
@@ -147,13 +154,14 @@ impl Suites {
     }
 }
 
-/// `suites` or else `pins.yaml`, if the working directory has one.
-pub(crate) fn local_path() -> Option<PathBuf> {
-    // A dangling symlink is an error to report, not a reason to run other suites.
-    [SUITES, PINS, "pins.yml"]
-        .into_iter()
-        .map(PathBuf::from)
-        .find(|path| path.symlink_metadata().is_ok())
+/// Lists `suites` or else `pins.yaml`, and `deviations.yaml`, if the working directory has them.
+pub(crate) fn local_paths() -> Vec<PathBuf> {
+    let first_existing = |names: &[&str]| {
+        // A dangling symlink is an error to report, not a reason to run other suites.
+        names.iter().map(PathBuf::from).find(|path| path.symlink_metadata().is_ok())
+    };
+    let suites = first_existing(&[SUITES, PINS, "pins.yml"]);
+    suites.into_iter().chain(first_existing(&[DEVIATIONS, "deviations.yml"])).collect()
 }
 
 fn add_pins_file(loaded: &mut LoadedFiles, path: &Path) {

@@ -84,7 +84,9 @@ impl RunResult {
 
     fn add_failures(&mut self, cell: &CellReport, diagnosis: &Diagnosis) {
         self.known.clone_from(&cell.known);
-        self.known.retain(|issue| issue.status == KnownStatus::Shown);
+        // Only deviations of both versions are planned, so these are no difference between them.
+        self.known
+            .retain(|issue| matches!(issue.status, KnownStatus::Shown | KnownStatus::Unaccepted));
         for finding in &cell.findings {
             let check = &finding.check;
             let is_known = self.known.iter().any(|issue| issue.check == *check);
@@ -101,7 +103,7 @@ impl RunResult {
                 }
             }
         }
-        if self.symptoms.is_empty() && cell.outcome == Outcome::Fail {
+        if self.symptoms.is_empty() && self.known.is_empty() && cell.outcome == Outcome::Fail {
             self.symptoms.insert(Symptom::Check(OTHER_FAILURE.to_owned()), cell.reason.clone());
         }
     }

@@ -46,9 +46,10 @@ pub struct DeviationSpec {
     /// URL of the upstream bug report or documentation.
     #[schemars(regex(pattern = URL_PATTERN))]
     pub url: String,
-    /// Expiry date (inclusive) as YYYY-MM-DD, for example `2027-06-30`.
+    /// Accepts the failure until this date (inclusive), as YYYY-MM-DD. Without it, the entry only
+    /// explains the failure.
     #[schemars(regex(pattern = "^[0-9]{4}-[0-9]{2}-[0-9]{2}$"))]
-    pub expires: String,
+    pub expires: Option<String>,
     /// Whether the deviation must occur in every run.
     pub occurs: DeviationFrequency,
 }
@@ -69,9 +70,10 @@ pub struct ScenarioDeviationSpec {
     /// URL of the upstream bug report or documentation.
     #[schemars(regex(pattern = URL_PATTERN))]
     pub url: String,
-    /// Expiry date (inclusive) as YYYY-MM-DD, for example `2027-06-30`.
+    /// Accepts the failure until this date (inclusive), as YYYY-MM-DD. Without it, the entry only
+    /// explains the failure.
     #[schemars(regex(pattern = "^[0-9]{4}-[0-9]{2}-[0-9]{2}$"))]
-    pub expires: String,
+    pub expires: Option<String>,
     /// Whether the deviation must occur in every run.
     pub occurs: DeviationFrequency,
 }

@@ -112,6 +112,30 @@ fn missing_or_invalid_suites_are_not_replaced_by_the_built_in_ones() {
 }
 
 #[test]
+fn a_local_deviations_file_accepts_what_the_built_in_or_exported_suites_explain() {
+    let user = User::new();
+    let known_issues = |paths: &str| {
+        let plan = user.plan(&format!("--filter id(findings/nack-in-batch) {paths}"));
+        assert_eq!(planned_workers(&plan), ["rust"]);
+        plan["cells"][0]["known"].as_array().unwrap().clone()
+    };
+    let accepted_count = |paths: &str| {
+        known_issues(paths).iter().filter(|issue| issue["expires"].is_string()).count()
+    };
+    assert_eq!((known_issues("").len(), accepted_count("")), (2, 0));
+
+    let file = "---\nkind: deviations\ndeviations:\n\
+        - {scenarios: [findings/nack-in-batch], check: effects, reason: a batch,\n   \
+        for: {client: pulsar, versions: '<=6.9.1'}, url: 'https://issues.example.org/1',\n   \
+        expires: 2027-01-01, occurs: always}\n";
+    fs::write(user.path("deviations.yaml"), file).unwrap();
+    assert_eq!((accepted_count(""), accepted_count("deviations.yaml")), (1, 1));
+    user.run("validate", 0);
+    user.run("export suites", 0);
+    assert_eq!((accepted_count(""), accepted_count("suites")), (1, 0));
+}
+
+#[test]
 fn workers_are_selected_by_name_or_by_their_path_in_a_checkout() {
     let user = User::new();
     user.run("init", 0);

@@ -20,7 +20,7 @@ pub(crate) fn known_issue(check: &str, of: PinSubject, versions: &str) -> KnownI
         versions: versions.parse().unwrap(),
         reason: String::from("it is made twice"),
         url: String::from("https://issues.example.org/1"),
-        expires: "2030-01-02".parse().unwrap(),
+        expires: Some("2030-01-02".parse().unwrap()),
         occurs: DeviationFrequency::Sometimes,
     }
 }
@@ -31,7 +31,7 @@ fn client_issue(versions: &str) -> KnownIssue {
 }
 
 fn expired_issue() -> KnownIssue {
-    KnownIssue { expires: "2029-01-01".parse().unwrap(), ..client_issue("<2.2") }
+    KnownIssue { expires: Some("2029-01-01".parse().unwrap()), ..client_issue("<2.2") }
 }
 
 fn always(issue: KnownIssue) -> KnownIssue {
@@ -96,7 +96,8 @@ fn known_violation_is_reported_but_does_not_fail_the_run() {
     assert_eq!((cell.outcome, cell.cause, cell.reason.as_str()), (Outcome::Known, None, reason));
     assert_eq!((report.exit_code(), report.summary.known, report.summary.fail), (0, 1, 0));
     let issue = &cell.known[0];
-    let fields = [&issue.check, &issue.of, &issue.versions, &issue.version, &issue.expires];
+    let expires = issue.expires.as_ref().unwrap();
+    let fields = [&issue.check, &issue.of, &issue.versions, &issue.version, expires];
     assert_eq!(fields, ["effects", "client rdkafka", "<2.2", "2.1.0", "2030-01-02"]);
     assert_eq!(issue.reason, "it is made twice");
     assert_eq!(issue.occurs, DeviationFrequency::Always);
@@ -107,6 +108,25 @@ fn known_violation_is_reported_but_does_not_fail_the_run() {
     let is_violation = |finding: &Finding| finding.check == "effects" && !finding.events.is_empty();
     assert!(cell.findings.iter().any(is_violation));
     assert!(cell.controls[0].caught);
+}
+
+#[test]
+fn issue_without_an_expiry_date_only_explains_its_failure_on_any_day() {
+    let explained = || KnownIssue { expires: None, ..always(client_issue("<2.2")) };
+    for start_time in ["2020-01-01T00:00:00Z", "2090-01-01T00:00:00Z"] {
+        let start = |fixture: &mut RunFixture| fixture.run.started = start_time.to_owned();
+        let report = judge_violating(vec![explained()], start);
+        assert_outcome(&report, Outcome::Fail, None, "it is made twice (not accepted)");
+        assert_eq!(statuses(&report), [KnownStatus::Unaccepted]);
+        let report = judge_passing(vec![explained()], start);
+        assert_outcome(&report, Outcome::Pass, None, "6 checks passed");
+    }
+    let report = judge_violating(vec![explained(), client_issue("<2.2")], unchanged);
+    assert_outcome(&report, Outcome::Known, None, "accepted until 2030-01-02");
+    assert_eq!(statuses(&report), [KnownStatus::Shown]);
+    // An entry for other versions accepts nothing.
+    let report = judge_violating(vec![explained(), client_issue(">=3")], unchanged);
+    assert_outcome(&report, Outcome::Fail, None, "(not accepted)");
 }
 
 #[test]
@@ -126,7 +146,7 @@ fn issue_is_accepted_through_its_expiry_date_in_utc() {
         ("2030-01-02T03:04:05Z", "2029-12-31", Outcome::Fail),
         ("2030-01-02T03:04:05Z", "2031-01-01", Outcome::Known),
     ] {
-        let issue = KnownIssue { expires: expires.parse().unwrap(), ..client_issue("<2.2") };
+        let issue = KnownIssue { expires: Some(expires.parse().unwrap()), ..client_issue("<2.2") };
         let report =
             judge_violating(vec![issue], |fixture| fixture.run.started = start_time.to_owned());
         assert_eq!(report.outcome, outcome, "{start_time}, {expires}: {}", report.reason);

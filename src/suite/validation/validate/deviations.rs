@@ -1,6 +1,6 @@
 //! Validates known deviations: check failures that are expected from an upstream bug, listed under
 //! a scenario's `known` key or in a `kind: deviations` file. Each has to name a check that runs and
-//! versions that are pinned, and has to expire.
+//! versions that are pinned. One that accepts its failure has to expire.
 
 use jiff::ToSpan;
 use jiff::civil::Date;
@@ -151,8 +151,10 @@ fn validate_entry(location: &Location, known: &ScenarioDeviationSpec, problems: 
         let help = "give the http:// or https:// URL of the upstream bug report";
         problems.push(location.key("url").problem_with_help(Rule::BadUrl, "invalid URL", help));
     }
-    if parse_date(&known.expires).is_none() {
-        let message = format!("invalid date `{}`: expected YYYY-MM-DD", known.expires);
+    if let Some(expires) = &known.expires
+        && parse_date(expires).is_none()
+    {
+        let message = format!("invalid date `{expires}`: expected YYYY-MM-DD");
         let help = "set an expiry date such as `2027-06-30`";
         problems.push(location.key("expires").problem_with_help(Rule::BadDate, message, help));
     }
@@ -183,7 +185,9 @@ pub fn validate_expiry_dates(loaded: &LoadedFiles, today: Date) -> Vec<Problem> 
     let latest = today.saturating_add(MAX_EXPIRY_YEARS.years());
     let mut problems = Vec::new();
     for (location, ScenarioDeviationSpec { expires, .. }) in all_deviations(loaded) {
-        if parse_date(&expires).is_some_and(|date| date > latest) {
+        if let Some(expires) = expires
+            && parse_date(&expires).is_some_and(|date| date > latest)
+        {
             let message =
                 format!("expiry date `{expires}` is more than {MAX_EXPIRY_YEARS} years away");
             problems.push(location.key("expires").problem(Rule::NeverExpires, message));
@@ -277,12 +281,14 @@ pub(super) fn validate_no_duplicates(loaded: &LoadedFiles, problems: &mut Vec<Pr
     }
 }
 
+/// An entry that accepts a failure may overlap with one that only explains it.
 fn is_duplicate(a: &ScenarioDeviationSpec, b: &ScenarioDeviationSpec) -> bool {
     let Ok(a_range) = a.versions_of.versions.parse::<VersionRange>() else { return false };
     let Ok(b_range) = b.versions_of.versions.parse::<VersionRange>() else { return false };
     let subject = a.versions_of.subject();
     let has_same_subject = subject.is_some() && subject == b.versions_of.subject();
-    a.check == b.check && has_same_subject && a_range.overlaps(&b_range)
+    let has_same_purpose = a.expires.is_some() == b.expires.is_some();
+    a.check == b.check && has_same_subject && has_same_purpose && a_range.overlaps(&b_range)
 }
 
 /// Accepts only YYYY-MM-DD, although `jiff` also parses other formats.
