@@ -334,6 +334,7 @@ fn cell_without_units(
         clauses: spec.clauses.iter().map(|clause| clause.value.clone()).collect(),
         level: spec.level,
         hazard: spec.hazard,
+        prevented_by: Vec::new(),
         broker: target.broker,
         server_pin: target.server_pin.clone(),
         database_pin: target.database_pin.clone(),

@@ -155,6 +155,10 @@ pub struct Cell {
     pub clauses: Vec<String>,
     pub level: Level,
     pub hazard: bool,
+    /// The settings that would prevent a hazard's loss under the user's server configuration. If
+    /// there are any, that loss is a failure.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub prevented_by: Vec<String>,
     pub broker: BrokerKind,
     pub server_pin: String,
     /// Empty for a script, which uses no database.

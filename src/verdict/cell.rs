@@ -214,6 +214,9 @@ fn decide(
         UnitStatus::Invalid(problem) | UnitStatus::Inconclusive(problem) => return Err(problem),
         UnitStatus::Passed => {}
     }
+    if let Some(reason) = server_config::unaccepted_loss(cell, subject, &known.excused_checks()) {
+        return Ok(Verdict::new(Outcome::Fail, format!("{reason}{}", known.failure_notes())));
+    }
     // The subject of such a cell is the deliberate defect, so it had to fail.
     if cell.only_control {
         let reason = "every check passed, so the deliberate defect was not caught";

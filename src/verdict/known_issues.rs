@@ -11,7 +11,7 @@ use jiff::{Timestamp, ToSpan};
 use super::cell::{client_version, server_version};
 use super::unit::JudgedUnit;
 use super::validity::EvidenceProblem;
-use super::{CellReport, KnownReport, KnownStatus, RunRecord};
+use super::{CellReport, KnownReport, KnownStatus, RunRecord, server_config};
 use crate::checks::{FindingResult, PinSubject};
 use crate::evidence::History;
 use crate::names::{Cause, Outcome, ServerKind};
@@ -86,7 +86,7 @@ impl KnownIssues {
                 url: issue.url.clone(),
                 expires: issue.expires.map(|date| date.to_string()),
                 occurs: issue.occurs,
-                status: status(issue, subject, run_date),
+                status: status(issue, cell, subject, run_date),
             })
         });
         let mut issues = Vec::from_iter(issues);
@@ -173,19 +173,29 @@ fn affected_version(issue: &KnownIssue, cell: &Cell, history: Option<&History>) 
     }
 }
 
-fn status(issue: &KnownIssue, subject: Option<&JudgedUnit<'_>>, run_date: Date) -> KnownStatus {
+fn status(
+    issue: &KnownIssue,
+    cell: &Cell,
+    subject: Option<&JudgedUnit<'_>>,
+    run_date: Date,
+) -> KnownStatus {
     let Some(subject) = subject.filter(|subject| subject.invalidating_problem().is_none()) else {
         return KnownStatus::Undecided;
     };
     let findings = subject.findings.iter().filter(|finding| finding.check == issue.check);
     let has_result = |result| findings.clone().any(|finding| finding.result == result);
-    if has_result(FindingResult::Violated) {
+    let (if_present, if_absent) = if server_config::shows_forbidden_loss(cell, &issue.check) {
+        (FindingResult::Holds, FindingResult::Violated)
+    } else {
+        (FindingResult::Violated, FindingResult::Holds)
+    };
+    if has_result(if_present) {
         match issue.expires {
             None => KnownStatus::Unaccepted,
             Some(last_day) if run_date > last_day => KnownStatus::Expired,
             Some(_) => KnownStatus::Shown,
         }
-    } else if has_result(FindingResult::Holds) && !has_result(FindingResult::Indeterminate) {
+    } else if has_result(if_absent) && !has_result(FindingResult::Indeterminate) {
         KnownStatus::NotShown
     } else {
         KnownStatus::Undecided

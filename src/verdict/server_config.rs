@@ -57,6 +57,29 @@ pub(super) fn of_cell(cell: &Cell, units: &JudgedUnits<'_>) -> Vec<UsedConfig> {
     unit.server.configs().map(describe).collect()
 }
 
+/// Whether a pass of this check shows a loss that the user's settings should have prevented.
+pub(super) fn shows_forbidden_loss(cell: &Cell, check: &str) -> bool {
+    !cell.prevented_by.is_empty() && EXPECTING_LOSS.contains(&check)
+}
+
+/// The reason for a failure, if the user's settings have lost events and no entry accepts that.
+pub(super) fn unaccepted_loss(
+    cell: &Cell,
+    subject: &JudgedUnit<'_>,
+    accepted_checks: &BTreeSet<&str>,
+) -> Option<String> {
+    let loss = subject.findings.iter().find(|finding| {
+        finding.result == FindingResult::Holds
+            && shows_forbidden_loss(cell, &finding.check)
+            && !accepted_checks.contains(finding.check.as_str())
+    })?;
+    let settings = cell.prevented_by.join(" and ");
+    let observed = &loss.observed;
+    Some(format!(
+        "your server configuration loses messages; set {settings} to prevent it: {observed}"
+    ))
+}
+
 /// The failed checks of a hazard that only say that the user's settings prevent its loss.
 pub(super) fn prevented_losses<'a>(cell: &Cell, subject: &'a JudgedUnit<'_>) -> Vec<&'a Finding> {
     if !cell.hazard || cell.only_control || subject.unit.server.configs().next().is_none() {

@@ -1,6 +1,7 @@
 //! Gives the brokers of a plan the settings of the user's own configuration files.
 
 mod files;
+mod hazards;
 mod obstacles;
 mod reasons;
 #[cfg(test)]
@@ -116,9 +117,12 @@ pub(crate) fn apply(
         }
     }
     for cell in &mut plan.cells {
-        let subject = plan.units.iter().find(|unit| unit.id == cell.subject);
-        if let Some(lack) = subject.and_then(obstacles::find) {
-            cell.mark_unsupported(lack);
+        let Some(subject) = plan.units.iter().find(|unit| unit.id == cell.subject) else {
+            continue;
+        };
+        match obstacles::find(subject) {
+            Some(lack) => cell.mark_unsupported(lack),
+            None => hazards::forbid_preventable_loss(cell, subject),
         }
     }
     Ok(plan.without_unused_units())

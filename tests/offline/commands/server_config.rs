@@ -3,6 +3,8 @@
 
 use std::fs;
 
+use ackproof::plan::Plan;
+
 use crate::binary::{CliOutput, ackproof_command, collect_output};
 
 const SERVICE: &str = "kind: service\nbroker: kafka\ncommand: ['true']\n";
@@ -96,4 +98,20 @@ fn an_upgrade_from_a_newer_version_says_how_to_write_it() {
     for line in ["validate", "try --list", "try"] {
         assert_output(&yaml, line, 2, &["write --pin kafka=4.3.1 --upgrade kafka=4.1.2"]);
     }
+}
+
+#[test]
+fn only_a_hazard_that_the_brokers_settings_decide_must_not_lose_messages() {
+    let preventable = |options: &str| {
+        let line = format!("plan --json --profile all --workers java --pin kafka=4.4.0 {options}");
+        let output = run_with("", &line);
+        let plan: Plan = serde_json::from_str(&output.expect_exit_code(0).stdout).unwrap();
+        let cells = plan.cells.into_iter().filter(|cell| !cell.prevented_by.is_empty());
+        let explained = cells.inspect(|cell| assert_eq!(cell.known.len(), 1, "{}", cell.id));
+        Vec::from_iter(explained.map(|cell| cell.scenario))
+    };
+    assert_eq!(preventable(""), [""; 0]);
+    let on_pulsar = ["cluster/missing-dlq-subscription", "dead-letter/missing-subscription"];
+    assert_eq!(preventable("--server-config broker.conf"), on_pulsar);
+    assert_eq!(preventable("--server-config new.properties"), ["share-groups/dlq-missing"]);
 }

@@ -169,6 +169,7 @@ fn planned_cell() -> Cell {
         values: BTreeMap::from([(String::from("partitions"), String::from("1"))]),
         level: Level::Core,
         hazard: false,
+        prevented_by: Vec::new(),
         broker: BrokerKind::Kafka,
         server_pin: String::from("4.3.1"),
         database_pin: String::from("17"),

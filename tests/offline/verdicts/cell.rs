@@ -1,11 +1,12 @@
 //! Tests the details in a cell's report, and whether a cell has failed while units still run.
 
-use ackproof::checks::Bound;
+use ackproof::checks::{Bound, PinSubject};
 use ackproof::evidence::event::{AttestedComponent, Event};
-use ackproof::names::{Cause, EventSet, Outcome};
-use ackproof::plan::ComputedWait;
+use ackproof::names::{Cause, EventSet, Outcome, ServerKind};
+use ackproof::plan::{ComputedWait, KnownIssue};
 use ackproof::verdict::cell_has_failed;
 
+use super::known_issues::known_issue;
 use crate::history_builder::*;
 use crate::run_fixture::assertions::*;
 use crate::run_fixture::*;
@@ -75,4 +76,35 @@ fn hazard_reports_the_number_of_lost_events() {
     });
     assert_outcome(&report, Outcome::Pass, None, "checks passed");
     assert_eq!(report.hazard_shown.as_deref(), Some("expected loss observed: 2 events"));
+}
+
+#[test]
+fn hazard_fails_if_the_users_settings_lose_events_unless_that_is_accepted() {
+    let accepted = known_issue("lost", PinSubject::Server(ServerKind::Kafka), ">=0");
+    let explained = KnownIssue { expires: None, ..accepted.clone() };
+    let failure = "your server configuration loses messages; set keep=true to prevent it";
+    for (prevented_by, known, is_lost, outcome, reason) in [
+        (Some("keep=true"), vec![explained.clone()], true, Outcome::Fail, failure),
+        (Some("keep=true"), vec![explained.clone(), accepted], true, Outcome::Known, "accepted"),
+        (Some("keep=true"), vec![explained], false, Outcome::Pass, "prevents this loss"),
+        (None, Vec::new(), true, Outcome::Pass, "checks passed"),
+    ] {
+        let report = judge_cell(|fixture| {
+            let cell = fixture.cell_mut();
+            cell.hazard = true;
+            cell.prevented_by = Vec::from_iter(prevented_by.map(str::to_owned));
+            cell.known = known;
+            let subject = fixture.unit_mut(SUBJECT);
+            subject.checks = vec![serde_json::from_str(r#"{"lost": {"of": "all"}}"#).unwrap()];
+            subject.scope.faults.clear();
+            let config = r#"{"file": "f", "broker": "kafka", "applied": {}, "left_out": {}}"#;
+            let key = format!("ackproof:config:{}", subject.server.pin);
+            subject.server.settings.insert(key, config.to_owned());
+            if is_lost {
+                let is_effect = |event: &Event| matches!(event, Event::AuditRow(_));
+                fixture.edit_history(SUBJECT, |history| history.without(is_effect));
+            }
+        });
+        assert_outcome(&report, outcome, None, reason);
+    }
 }

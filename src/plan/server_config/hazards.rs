@@ -1,0 +1,74 @@
+//! Finds the hazard scenarios whose loss a setting of the broker would prevent. With the user's own
+//! configuration, such a loss is a failure. The other hazards are about clients and applications.
+
+use crate::checks::PinSubject;
+use crate::names::BrokerKind;
+use crate::plan::{Cell, KnownIssue, Unit};
+use crate::suite::deviations::DeviationFrequency;
+
+/// The loss follows from the settings, whatever the version.
+const EVERY_VERSION: &str = ">=0";
+
+struct Hazard {
+    broker: BrokerKind,
+    /// The check that expects the loss.
+    check: &'static str,
+    applies: fn(&Unit) -> bool,
+    prevented_by: &'static [&'static str],
+    reason: &'static str,
+    url: &'static str,
+}
+
+const HAZARDS: [Hazard; 2] = [
+    Hazard {
+        broker: BrokerKind::Pulsar,
+        check: "unretained",
+        // A namespace's own policy replaces the defaults of the broker.
+        applies: |unit| !unit.overrides_setting("retention"),
+        prevented_by: &["defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1"],
+        reason: "without retention, a DLQ that has no subscription loses its messages",
+        url: "https://pulsar.apache.org/docs/4.2.x/concepts-messaging/#dead-letter-topic",
+    },
+    Hazard {
+        broker: BrokerKind::Kafka,
+        check: "lost",
+        applies: |unit| unit.topology.has_broker_dlq() && !unit.topology.creates_dlq_topic(),
+        prevented_by: &["errors.deadletterqueue.auto.create.topics.enable=true"],
+        reason: "a share group discards its dead letters while their topic is missing",
+        url: "https://cwiki.apache.org/confluence/display/KAFKA/\
+              KIP-1191:+Dead-letter+queues+for+share+groups",
+    },
+];
+
+impl Hazard {
+    fn is_shown_by(&self, unit: &Unit) -> bool {
+        let mut keys = self.prevented_by.iter().filter_map(|setting| setting.split('=').next());
+        unit.broker == self.broker
+            && unit.checks.iter().any(|check| check.name() == self.check)
+            && (self.applies)(unit)
+            && !keys.any(|key| unit.overrides_setting(key))
+    }
+
+    /// It explains the failure, and is the model of the entry that accepts it.
+    fn to_issue(&self) -> Option<KnownIssue> {
+        Some(KnownIssue {
+            check: self.check.to_owned(),
+            of: PinSubject::Server(self.broker.into()),
+            versions: EVERY_VERSION.parse().ok()?,
+            reason: self.reason.to_owned(),
+            url: self.url.to_owned(),
+            expires: None,
+            occurs: DeviationFrequency::Sometimes,
+        })
+    }
+}
+
+/// Makes the cell's expected loss a failure, if the user's settings decide whether it occurs.
+pub(super) fn forbid_preventable_loss(cell: &mut Cell, subject: &Unit) {
+    if !cell.hazard || cell.only_control || subject.server.configs().next().is_none() {
+        return;
+    }
+    let Some(hazard) = HAZARDS.iter().find(|hazard| hazard.is_shown_by(subject)) else { return };
+    cell.prevented_by = hazard.prevented_by.iter().copied().map(str::to_owned).collect();
+    cell.known.extend(hazard.to_issue());
+}
