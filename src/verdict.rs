@@ -23,6 +23,7 @@ pub mod client_behaviour;
 pub mod command;
 mod control;
 pub mod crash_map;
+mod defects;
 pub(crate) mod diagnosis;
 mod facts;
 pub(crate) mod fault_free;

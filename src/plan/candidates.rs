@@ -352,6 +352,7 @@ fn cell_without_units(
         known: Vec::new(),
         expectations: Vec::new(),
         crash_point: None,
+        compares_findings: false,
     }
 }
 

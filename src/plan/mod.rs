@@ -192,6 +192,10 @@ pub struct Cell {
     /// In a crash-point sweep, the point at which this cell injects its fault.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_point: Option<CrashPoint>,
+    /// Set in the further trials of `try --against`. A plan without such a cell has not repeated
+    /// the scenarios that differ only in their findings, so only its outcomes are compared.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub compares_findings: bool,
 }
 
 /// A point in the traffic between a worker and its servers while it handles one event.

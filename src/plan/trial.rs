@@ -51,6 +51,7 @@ impl Plan {
         for cell in &mut self.cells {
             cell.move_to_scenario(trial.scenario_id(cell.name()));
             cell.rename_units(&rename);
+            cell.compares_findings = true;
         }
         for unit in &mut self.units {
             unit.rename(&rename);

@@ -36,6 +36,8 @@ pub(crate) struct CellNotes {
     pub(crate) ground: Option<LocatedGround>,
     /// Under `try --against`, how the old version fared in a scenario that did not pass.
     pub(crate) old_version: Option<&'static str>,
+    /// The findings and risks that only the new version has, if the outcomes do not differ.
+    pub(crate) only_new: Option<String>,
     pub(crate) upgrade_steps: Vec<UpgradeStep>,
     /// The entries that would accept its known failures.
     pub(crate) acceptances: Vec<Acceptance>,

@@ -40,7 +40,7 @@ pub(crate) fn judge_with_notes(
     let RunEvidence { plan, run, source } = evidence;
     let units = judge_units(evidence, |_| true);
     let trials = plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect();
-    let (planned, mut cells, old_versions) = against::combine(&plan.cells, trials);
+    let (planned, mut cells, old_versions) = against::combine(evidence, &plan.cells, trials);
     let has_many_events = |id: &str| {
         source.compressed_file(id).is_some()
             && !plan.unit(id).is_some_and(|unit| unit.is_small_volume())
@@ -52,9 +52,11 @@ pub(crate) fn judge_with_notes(
     }
     let mut notes = NotesByCell::new();
     for (cell, report) in planned.iter().zip(&cells) {
+        let comparison = old_versions.get(&cell.id).cloned().unwrap_or_default();
         let cell_notes = CellNotes {
             ground: super::grounds::of_cell(cell, report, &units),
-            old_version: old_versions.get(&cell.id).copied(),
+            old_version: comparison.text,
+            only_new: comparison.only_new,
             acceptances: super::known_issues::acceptances(cell, report, run),
             ..CellNotes::of(cell, &units, report.outcome)
         };

@@ -1,6 +1,7 @@
 //! Replays the recorded runs of `try` in `fixtures/testdata/recordings`, as they are and with
 //! damage. `tests/offline/recordings.rs` compares their verdicts with the expected ones.
 
+mod against;
 mod damage;
 mod defaults;
 mod survivors;

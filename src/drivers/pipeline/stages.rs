@@ -99,7 +99,7 @@ impl FinishedStages {
         Self { plan, count, histories, run: run.clone(), progress: StageProgress::default() }
     }
 
-    fn evidence(&self) -> RunEvidence<'_> {
+    pub(crate) fn evidence(&self) -> RunEvidence<'_> {
         RunEvidence { plan: &self.plan, run: &self.run, source: self.source() }
     }
 

@@ -16,6 +16,7 @@ use crate::evidence::source::HistorySource;
 use crate::names::Outcome;
 use crate::plan::trial::{FAULT_FREE, Trial};
 use crate::plan::{Cell, Plan};
+use crate::verdict::CellReport;
 use crate::verdict::command::shell_quote;
 use crate::verdict::diagnosis::changed_tables;
 
@@ -42,6 +43,9 @@ pub(crate) struct Comparison {
     /// The values of `--against`.
     pub old: String,
     pub regressions: Vec<Scenario>,
+    /// What only the new version has, for each regression in which the outcomes do not differ.
+    #[serde(skip)]
+    pub only_new: Vec<String>,
     pub already_there: Vec<Scenario>,
     /// The tables and columns that may differ between the versions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -59,9 +63,14 @@ pub(crate) struct Comparison {
 impl ServiceRun<'_> {
     pub(super) fn comparison(&self) -> Option<Comparison> {
         let with_outcome = |outcome| self.scenarios_of(&self.cells_with(outcome));
+        let only_new = |cell: &CellReport| {
+            let defects = self.notes.get(&cell.id)?.only_new.as_ref()?;
+            Some(format!("{defects} ({})", self.scenario(cell).full_name))
+        };
         (!self.facts.against.is_empty()).then(|| Comparison {
             old: self.facts.against.join(", "),
             regressions: with_outcome(Outcome::Fail),
+            only_new: self.report.cells.iter().filter_map(only_new).collect(),
             already_there: with_outcome(Outcome::Known),
             accepted: self.facts.accepted.clone(),
             changes: self.changes.measured.clone(),

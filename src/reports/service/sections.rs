@@ -186,6 +186,7 @@ impl ServiceResult {
         let (outcome, heading) = comparison.headline();
         let mut section = Section::with_heading(outcome, heading);
         section.scenarios("New", &comparison.regressions, "");
+        section.limited_text("Only new", &comparison.only_new.join("\n"), MAX_LIST_LINES);
         section.scenarios("Not new", &comparison.already_there, "");
         if !comparison.already_there.is_empty() {
             section.text("", "(already there: see them with `ackproof try` without --against)");
@@ -301,6 +302,7 @@ impl ObservedRisk {
         let status = match self.consequence {
             Consequence::Fails => format!("{name}, which harms valid events"),
             Consequence::Denied => format!("{name}, which `--deny` makes a failure"),
+            _ if self.is_denied => format!("{name}, which only the new version has"),
             Consequence::Asks => format!("{name}, which prevents a pass until you allow it"),
             Consequence::Reported | Consequence::Allowed => {
                 format!("{name}; it is a failure only with `--deny {name}`")

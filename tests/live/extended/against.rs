@@ -80,6 +80,15 @@ fn a_bug_of_both_versions_is_already_there() {
     expect_cell(&comparison.cells, "try/killed-after-commit", "known", &["interaction"]);
 }
 
+#[test]
+#[ignore = "needs a container engine"]
+fn a_repeated_audit_row_of_the_old_version_does_not_hide_a_loss() {
+    let options = "--against ../audit --only error-write-payments";
+    let Comparison { output, service, .. } = Comparison::run("audit-swallow", options, 1);
+    assert_eq!(service["comparison"]["already_there"], json!([]));
+    assert!(output.stdout.contains("Only new: lost effects in payments"), "{}", output.stdout);
+}
+
 /// The old version's transaction has other statements than the one that the fault is aimed at.
 #[test]
 #[ignore = "needs a container engine"]

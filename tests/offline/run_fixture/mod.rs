@@ -193,6 +193,7 @@ fn planned_cell() -> Cell {
         known: Vec::new(),
         expectations: Vec::new(),
         crash_point: None,
+        compares_findings: false,
     }
 }
 

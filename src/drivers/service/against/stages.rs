@@ -1,7 +1,7 @@
 //! Puts the stages of the old version before and after those of an ordinary `try`.
 //!
-//! Its fault-free runs come first. Afterwards it gets the scenarios that did not pass, and each
-//! difference is repeated on both versions. All share one plan, so `judge` needs nothing else.
+//! Its fault-free runs come first. Afterwards it gets the scenarios with a problem or a risk, and
+//! each difference is repeated on both versions. All share one plan, which is all `judge` needs.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -14,7 +14,7 @@ use crate::names::Outcome;
 use crate::plan::trial::{FAULT_FREE, Renewed, Trial};
 use crate::plan::{Cell, Plan};
 use crate::run::admission::fixed_port;
-use crate::verdict::against::{combine, may_be_regression, outcome_of_old};
+use crate::verdict::against::{Comparer, combine, may_be_regression};
 use crate::verdict::{CellReport, fault_free};
 
 /// The new version may be hanging once it has taken this many times as long as the old one.
@@ -26,7 +26,7 @@ pub(in crate::drivers::service) enum Step {
     #[default]
     OldWithoutFaults,
     NewVersion,
-    /// The old version, in the scenarios that these cells of the new one did not pass.
+    /// The old version, in the scenarios in which these cells have a problem or a risk.
     OldVersion(Vec<(Cell, CellReport)>),
     Repeats,
 }
@@ -112,8 +112,8 @@ impl Exploration {
         let is_repeated =
             |cell: &Cell| finished.plan.cell_of_trial(Trial::NewAgain, cell.name()).is_some();
         let (cells, trials): (Vec<Cell>, Vec<CellReport>) =
-            finished.judge(is_repeated).into_iter().unzip();
-        let (_, reports, _) = combine(&cells, trials);
+            finished.judge(|cell| !is_new(cell) || is_repeated(cell)).into_iter().unzip();
+        let (_, reports, _) = combine(finished.evidence(), &cells, trials);
         if reports.iter().any(|report| report.outcome == Outcome::Fail) {
             return Ok(None);
         }
@@ -182,7 +182,7 @@ impl Exploration {
         Ok(Some(plan))
     }
 
-    /// Repeats each scenario that only the old version has passed, on both versions.
+    /// Repeats each scenario in which the new version has fared worse, on both versions.
     fn plan_repeats(
         &self,
         problems: &[(Cell, CellReport)],
@@ -190,10 +190,15 @@ impl Exploration {
     ) -> Result<Plan, PlanError> {
         let mut plan = finished.plan.clone();
         let alone = |cell: &Cell| finished.plan.with_cells(|other| other.id == cell.id);
-        for (old_cell, old_report) in finished.judge(|cell| cell.trial() == Trial::Old) {
+        let old_trials = finished.judge(|cell| cell.trial() == Trial::Old);
+        let judged = old_trials.iter().map(|(cell, report)| (cell, report));
+        let comparer = Comparer::new(finished.evidence(), judged);
+        for (old_cell, old_report) in &old_trials {
             let problem = problems.iter().find(|(cell, _)| cell.name() == old_cell.name());
-            let is_right_in_old = outcome_of_old(&old_report) == Outcome::Pass;
-            let Some((cell, report)) = problem.filter(|_| is_right_in_old) else { continue };
+            let Some((cell, report)) = problem else { continue };
+            if !comparer.needs_repeat((cell, report), (old_cell, old_report)) {
+                continue;
+            }
             if cell.name() == FAULT_FREE {
                 // That cell cannot pass, unlike the scenario. The old version has run four times.
                 let draft = self.test.plan_draft()?.plan;
@@ -202,11 +207,11 @@ impl Exploration {
                 continue;
             }
             // One glitch in a shared reference or control must not count twice.
-            let is_in_subject = report.outcome == Outcome::Fail
+            let is_in_subject = report.outcome != Outcome::Inconclusive
                 && fault_free::failed_unit(&finished.plan, report).is_none();
             let renewed = if is_in_subject { Renewed::Subject } else { Renewed::AllUnits };
             plan.absorb(alone(cell).into_trial(Trial::NewAgain, renewed));
-            plan.absorb(alone(&old_cell).into_trial(Trial::OldAgain, Renewed::Subject));
+            plan.absorb(alone(old_cell).into_trial(Trial::OldAgain, Renewed::Subject));
         }
         Ok(plan)
     }
