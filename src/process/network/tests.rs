@@ -16,7 +16,8 @@ use crate::process::tag::TAG_VARIABLE;
 const STRANGER: &str = r#"
 import select, socket, sys
 tcp = socket.create_server(("127.0.0.1", 0))
-udp, path, name = socket.socket(type=socket.SOCK_DGRAM), socket.socket(socket.AF_UNIX), socket.socket(socket.AF_UNIX)
+udp = socket.socket(type=socket.SOCK_DGRAM)
+path, name = socket.socket(socket.AF_UNIX), socket.socket(socket.AF_UNIX)
 udp.bind(("127.0.0.1", 0))
 for server, address in [(path, sys.argv[1]), (name, "\0" + sys.argv[1])]:
     server.bind(address)

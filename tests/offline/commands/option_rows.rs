@@ -191,6 +191,8 @@ const TRY: &[Row] = &[
     ("output", "", "--output invoices"),
     ("table_topic", "--output totals", "--output totals --table-topic totals"),
     ("probe", "", "--probe totals=true"),
+    ("reach", "", "--reach localhost:6379"),
+    ("ignore_address", "", "--ignore-address localhost:8125"),
     ("reset", "", "--reset true"),
     ("relay", "--output invoices", "--output invoices --relay true"),
     ("producer", "", "--producer true"),

@@ -68,7 +68,7 @@ fn released_conformance_reports_verify() {
     for release in ["a1d0913", "513970e8", "e5de4c6c", "5b2617ca", "d66d24c2", "7af67545"] {
         let saved = SavedRuns::from_archives(&[release]);
         for name in ["merged", "merged/conformance.yaml"] {
-            assert_stdout(&run(&["verify", &saved.path(name)]), 0, "text was not compared");
+            assert_stdout(&run(&["verify", &saved.path(name)]), 0, "verified: ");
         }
         run(&["judge", &saved.path("merged")]).expect_exit_code(0);
     }

@@ -49,7 +49,7 @@ fn snapshot(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     files_below(dir).iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect()
 }
 
-/// Asserts that each command refuses the run with this message, and writes nothing.
+/// Asserts that each command refuses the run with this message, and writes no result.
 fn assert_gives_no_result(dir: &TempDir, commands: &[&str], message: &str) {
     let scratch = tempfile::tempdir().unwrap();
     let [file, out] = ["implementation.yaml", "out"].map(|name| scratch.path().join(name));
@@ -65,7 +65,14 @@ fn assert_gives_no_result(dir: &TempDir, commands: &[&str], message: &str) {
         let output = without_engine(&arguments);
         let error = &output.expect_exit_code(2).stderr;
         assert!(error.contains(message), "{command}: {error}");
-        assert!(!out.exists() && snapshot(dir.path()) == before, "{command} wrote a file");
+        assert!(snapshot(dir.path()) == before, "{command} changed the run");
+        // A run replaces the reports of its folder even if it cannot start.
+        if command.starts_with("rerun") {
+            assert!(fs::read_to_string(out.join("junit.xml")).unwrap().contains(message));
+            assert!(!out.join("report.json").exists());
+            fs::remove_dir_all(&out).unwrap();
+        }
+        assert!(!out.exists(), "{command} wrote a file");
     }
     verify(dir, &[]).expect_exit_code(1);
 }
