@@ -6,6 +6,8 @@ pub mod checkout;
 #[cfg(feature = "servers")]
 pub(crate) mod docker;
 #[cfg(feature = "servers")]
+pub(crate) mod dotenv;
+#[cfg(feature = "servers")]
 pub mod health;
 #[cfg(feature = "servers")]
 pub mod ports;

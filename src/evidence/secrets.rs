@@ -50,9 +50,9 @@ pub(crate) use self::source_line::SourceLine;
 pub(crate) use self::stand_ins::{show_column, show_path};
 pub(crate) use self::store_log::StoreLogFilter;
 pub(crate) use self::user_text::{
-    is_user_word, redact_broker_log, redact_log, redact_statement, redact_stored,
-    register_arguments, register_inherited, register_path, register_response, register_sample,
-    register_variable,
+    is_user_word, label_imported_text, redact_broker_log, redact_log, redact_statement,
+    redact_stored, register_arguments, register_inherited, register_path, register_response,
+    register_sample, register_variable,
 };
 
 pub(crate) const MASK: &str = "***";

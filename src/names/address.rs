@@ -64,6 +64,10 @@ impl Address {
         Some(Self::Host { name, port: port.or(default_port) })
     }
 
+    pub(crate) fn is_local(&self) -> bool {
+        matches!(self, Self::Host { name, .. } if *name == local_host())
+    }
+
     /// Whether this entry of a setting includes an address. A lookup of a name has no port yet, so
     /// an entry for any port of that host includes it.
     pub(crate) fn covers(&self, other: &Self) -> bool {
@@ -115,7 +119,12 @@ impl FromStr for Address {
         };
         let domain = host.strip_prefix(WILDCARD).unwrap_or(host);
         let is_name_char = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
-        let is_name = !domain.is_empty() && domain.chars().all(is_name_char);
+        let is_number = domain.chars().all(|c| c.is_ascii_digit() || c == '.');
+        let is_name = if is_number {
+            domain.parse::<Ipv4Addr>().is_ok()
+        } else {
+            !domain.starts_with('.') && domain.chars().all(is_name_char)
+        };
         if !is_name && !is_ipv6(host) {
             return Err(AddressError::Host(text.escape_debug().to_string()));
         }
@@ -193,6 +202,8 @@ mod tests {
             ("cache:65536", "invalid port `65536`"),
             ("10.0.0.0/8", "invalid address"),
             ("*", "invalid address"),
+            (".example", "*.DOMAIN"),
+            ("127.0.0.1.6379", "invalid address"),
             ("", "invalid address"),
         ] {
             let error = text.parse::<Address>().expect_err(text).to_string();

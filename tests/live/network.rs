@@ -76,7 +76,8 @@ mod extended {
             assert_eq!((config.was_reached(), notify.was_reached()), (false, is_reached));
             let (_, gaps) = output.stdout.split_once("Not tested:").expect("the gaps");
             assert!(gaps.contains(&config.address()), "{gaps}");
-            assert_eq!(gaps.contains(&notify.address()), !is_reached, "{gaps}");
+            assert!(gaps.contains(&notify.address()), "{gaps}");
+            assert_eq!(gaps.contains("effects behind `reach`"), is_reached, "{gaps}");
         }
     }
 

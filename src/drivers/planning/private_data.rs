@@ -2,14 +2,13 @@
 //! and seed data, and the variables of the shell and of its `.env` file.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use crate::completion::limits::ERROR_WORDS;
 use crate::effects::postgres::migrations;
+use crate::env::dotenv;
 use crate::env::round::PerRound;
 use crate::env::settings::keeps_rows_readable;
 use crate::evidence::secrets;
@@ -18,7 +17,6 @@ use crate::suite::program::{ProgramSpec, SampleMessage, read_samples_file};
 
 /// The runner looks for these in a service's log, besides the words of errors.
 const LOG_WORDS: &str = "failure info debug trace warn warning unknown topic or partition";
-const MAX_DOTENV_BYTES: u64 = 1 << 20;
 
 /// A command plans many times, and a dump can be large.
 static REGISTERED: PerRound<BTreeSet<Source>> = PerRound::new(BTreeSet::new());
@@ -53,7 +51,9 @@ pub(super) fn register(plan: &Plan) {
     for program in &programs {
         if is_new(Source::Variables { directory: program.directory.clone() }) {
             secrets::inherited_values().iter().for_each(|value| secrets::register_inherited(value));
-            register_dotenv(Path::new(program.directory.as_deref().unwrap_or(".")));
+            for (_, value) in dotenv::variables(program.directory.as_deref()) {
+                secrets::register_inherited(&value);
+            }
         }
     }
 }
@@ -133,44 +133,16 @@ fn register_schema(program: &ProgramSpec) -> bool {
     secrets::register_dump(&text)
 }
 
-/// Many frameworks load this file themselves.
-fn register_dotenv(directory: &Path) {
-    let path = directory.join(".env");
-    if path.metadata().is_ok_and(|file| file.is_file() && file.len() <= MAX_DOTENV_BYTES)
-        && let Ok(bytes) = fs::read(path)
-    {
-        dotenv_values(&String::from_utf8_lossy(&bytes)).for_each(secrets::register_inherited);
-    }
-}
-
-/// A line without `=` can continue a value, such as a key.
-fn dotenv_values(text: &str) -> impl Iterator<Item = &str> {
-    let lines = text.lines().map(str::trim).filter(|line| !line.starts_with('#'));
-    lines.filter_map(|line| {
-        let value = line.split_once('=').map_or(line, |(_, value)| value).trim_start();
-        match value.chars().next()? {
-            quote @ ('"' | '\'') => value[1..].split(quote).next(),
-            _ => value.split(" #").next(),
-        }
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_values_of_a_dotenv_file_have_no_quotes_or_comments() {
-        let text = "# A=0\nexport B=one # note\r\nC = \"two # 2\" # note\nD=\n\nE='x=3'";
-        assert_eq!(Vec::from_iter(dotenv_values(text)), ["one", "two # 2", "x=3"]);
-    }
 
     #[test]
     fn samples_and_a_schema_with_rows_are_imported_data() {
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("schema.sql");
         let sql = "CREATE TABLE users (name text);\nCOPY users FROM stdin;\nAda\n\\.\n";
-        fs::write(&file, sql).expect("a file");
+        std::fs::write(&file, sql).expect("a file");
         let key_base64 = Some(STANDARD.encode(b"\x00\x04Omar"));
         let program = ProgramSpec {
             schema: file.display().to_string(),

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RefusedAddress {
-    /// As `reach` takes it.
+    /// As `reach` takes it, except for text from samples and dumps.
     pub address: String,
     /// The worker, or `WORKER-migrate` for its migration and `WORKER-store` for its probes.
     pub worker: String,
@@ -16,7 +16,7 @@ pub struct RefusedAddress {
     pub during_events: bool,
     /// Whether the user has declared it unimportant.
     pub ignored: bool,
-    /// The variables of the process whose URL has the address.
+    /// The variables of the process whose value has the address.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub variables: Vec<UrlVariable>,
 }
@@ -25,7 +25,7 @@ pub struct RefusedAddress {
 #[serde(deny_unknown_fields)]
 pub struct UrlVariable {
     pub name: String,
-    /// Such as `https` or `jdbc:postgresql`.
+    /// Such as `https` or `jdbc:postgresql`. Empty for a list of `HOST:PORT`.
     pub scheme: String,
 }
 

@@ -281,18 +281,24 @@ fn label_and_redact(text: &str) -> Cow<'_, str> {
         [find_all(plain, &[variables, samples, inherited]), origins::find(plain)].concat()
     };
     let redacted = redact(text);
-    let ranges = merge_ranges(find_with_encoded(&redacted, &search));
-    if ranges.is_empty() {
-        return redacted;
-    }
+    let ranges = find_with_encoded(&redacted, &search);
+    if ranges.is_empty() { redacted } else { Cow::Owned(label_ranges(&redacted, ranges)) }
+}
+
+/// Shows the text of samples and dumps by its origin, and leaves the values of variables readable.
+pub(crate) fn label_imported_text(text: &str) -> String {
+    label_ranges(text, origins::find(text))
+}
+
+fn label_ranges(text: &str, ranges: Vec<Range<usize>>) -> String {
     let mut labelled = String::new();
     let mut copied_up_to = 0;
-    for range in ranges {
-        let label = origins::label(&redacted[range.clone()]);
-        labelled.extend([&redacted[copied_up_to..range.start], label.as_deref().unwrap_or(MASK)]);
+    for range in merge_ranges(ranges) {
+        let label = origins::label(&text[range.clone()]);
+        labelled.extend([&text[copied_up_to..range.start], label.as_deref().unwrap_or(MASK)]);
         copied_up_to = range.end;
     }
-    Cow::Owned(labelled + &redacted[copied_up_to..])
+    labelled + &text[copied_up_to..]
 }
 
 /// Redacts a statement that has no values. Checks compare its words, so neither a word of a sample

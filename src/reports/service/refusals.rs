@@ -12,6 +12,9 @@ use crate::suite::program::ProgramSpec;
 use crate::verdict::CellReport;
 use crate::verdict::refusals::{Obstacle, describe, distinct};
 
+/// A variable with one of these in its name lists brokers, unless it has a URL.
+const BROKER_WORDS: [&str; 3] = ["BOOTSTRAP", "BROKER", "KAFKA"];
+
 impl ServiceRun<'_> {
     pub(super) fn refusal_obstacle(&self, cell: &CellReport) -> Option<Obstacle> {
         self.notes.get(&cell.id)?.refusals.obstacle
@@ -43,7 +46,7 @@ impl ServiceRun<'_> {
         let explanation = Explanation {
             headline,
             reason: lines.join("\n"),
-            next_step: format!("for each address, add one of these to {place}"),
+            next_step: format!("for each address, put one of these in {place}"),
         };
         Some(InconclusiveGroup {
             cause: first.cause,
@@ -57,8 +60,19 @@ impl ServiceRun<'_> {
         })
     }
 
-    /// The addresses that no inconclusive group names.
-    pub(super) fn untested_addresses(&self) -> Option<String> {
+    /// The addresses that the user has opened, and the refused ones.
+    pub(super) fn untested_addresses(&self) -> impl Iterator<Item = String> {
+        let units = self.scenarios.iter().filter_map(|one| one.unit);
+        let programs = units.flat_map(|unit| unit.programs());
+        let opened = BTreeSet::from_iter(programs.flat_map(|program| program.reach.clone()));
+        let opened = Vec::from_iter(opened).join(", ");
+        let outside_effects = (!opened.is_empty())
+            .then(|| format!("effects behind `reach` that no probe reads: {opened}"));
+        self.untested_refusals().into_iter().chain(outside_effects)
+    }
+
+    /// The refused addresses that no inconclusive group names.
+    fn untested_refusals(&self) -> Option<String> {
         let has_group = self.report.cells.iter().any(|cell| self.refusal_obstacle(cell).is_some());
         let mut refused = self.refused_addresses();
         refused.retain(|refusal| refusal.ignored || !has_group);
@@ -75,7 +89,8 @@ impl ServiceRun<'_> {
 fn setting_lines(program: &ProgramSpec, refused: &[RefusedAddress], is_file: bool) -> Vec<String> {
     let mut endpoints = Vec::from_iter(program.http.iter().map(|endpoint| endpoint.name.clone()));
     let mut variables = Vec::new();
-    let unknown = [UrlVariable { name: String::from("YOUR_URL"), scheme: String::from("http") }];
+    let unknown =
+        [UrlVariable { name: String::from("YOUR_VARIABLE"), scheme: String::from("http") }];
     let mut urls = BTreeSet::from_iter(refused.iter().flat_map(|refusal| &refusal.variables));
     if refused.iter().any(|refusal| refusal.variables.is_empty()) {
         urls.extend(&unknown);
@@ -85,6 +100,7 @@ fn setting_lines(program: &ProgramSpec, refused: &[RefusedAddress], is_file: boo
             "postgres" | "postgresql" => String::from("{database}"),
             "jdbc:postgresql" => String::from("{jdbc_url}"),
             "pulsar" | "pulsar+ssl" => String::from("{broker}"),
+            "" if BROKER_WORDS.iter().any(|word| name.contains(word)) => String::from("{broker}"),
             "http" | "https" => {
                 let endpoint = format!("api{}", endpoints.len() + 1);
                 let placeholder = format!("{{http:{endpoint}}}");
@@ -97,7 +113,8 @@ fn setting_lines(program: &ProgramSpec, refused: &[RefusedAddress], is_file: boo
     }
     let mut lines = Vec::new();
     if !variables.is_empty() {
-        lines.push(format!("env: {{{}}}  # replace it with the run's own", variables.join(", ")));
+        let entries = variables.join(", ");
+        lines.push(format!("env: {{{entries}}}  # add to env, to use the run's own server"));
     }
     if endpoints.len() > program.http.len() {
         let entries = endpoints

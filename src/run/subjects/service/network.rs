@@ -7,9 +7,10 @@ use std::sync::Arc;
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::env::docker::endpoint::Endpoint;
+use crate::env::dotenv;
 use crate::evidence::event::refusal::{RefusedAddress, UrlVariable};
 use crate::evidence::event::{Event, Process};
-use crate::evidence::secrets::resolve_references;
+use crate::evidence::secrets::{label_imported_text, resolve_references};
 use crate::names::Role;
 use crate::names::address::Address;
 use crate::plan::Unit;
@@ -43,6 +44,8 @@ struct ProcessObserver {
     role: Option<Role>,
     /// The variables that it gets besides the runner's.
     env: BTreeMap<String, String>,
+    /// Where its `.env` file would be.
+    directory: Option<String>,
 }
 
 fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
@@ -82,6 +85,7 @@ pub(super) fn of_process(
         process: process.clone(),
         role: context.role(process),
         env: env.clone(),
+        directory: program.directory.clone(),
     };
     Some(ClosedNetwork {
         reach,
@@ -141,17 +145,31 @@ impl ProcessObserver {
 
     fn variables_with(&self, address: &Address) -> Vec<UrlVariable> {
         let inherited = std::env::vars_os().filter_map(|(name, value)| {
-            let name = name.into_string().ok().filter(|name| !self.env.contains_key(name))?;
-            Some((name, value.into_string().ok()?))
+            Some((name.into_string().ok()?, value.into_string().ok()?))
         });
-        let variables = self.env.clone().into_iter().chain(inherited).filter_map(|(name, url)| {
-            let (scheme, _) = url.split_once("://")?;
-            let is_scheme = scheme.chars().all(|c| c.is_ascii_alphanumeric() || "+:".contains(c));
-            let has_address = is_scheme && Address::of_url(&url)?.covers(address);
-            has_address.then(|| UrlVariable { name, scheme: scheme.to_ascii_lowercase() })
+        let mut variables = BTreeMap::from_iter(inherited);
+        variables.extend(self.env.clone());
+        let all = variables.into_iter().chain(dotenv::variables(self.directory.as_deref()));
+        let with_address = all.filter_map(|(name, value)| {
+            let scheme = scheme_for(address, &value).filter(|_| !name.is_empty())?;
+            Some(UrlVariable { name, scheme })
         });
-        variables.collect()
+        Vec::from_iter(BTreeSet::from_iter(with_address))
     }
+}
+
+/// `None` unless the value is a URL with the address, or a list of `HOST:PORT`, whose scheme is
+/// empty.
+fn scheme_for(address: &Address, value: &str) -> Option<String> {
+    let Some((scheme, _)) = value.split_once("://") else {
+        let mut listed = value.split(',').filter_map(|entry| entry.parse().ok());
+        let is_address = |one: Address| {
+            matches!(one, Address::Host { port: Some(_), .. }) && one.covers(address)
+        };
+        return listed.any(is_address).then(String::new);
+    };
+    let is_scheme = scheme.chars().all(|c| c.is_ascii_alphanumeric() || "+:".contains(c));
+    (is_scheme && Address::of_url(value)?.covers(address)).then(|| scheme.to_ascii_lowercase())
 }
 
 impl Observer for ProcessObserver {
@@ -163,13 +181,19 @@ impl Observer for ProcessObserver {
             known.during_events |= during_events;
             return;
         }
+        let variables = self.variables_with(address);
+        let mut shown = address.to_string();
+        // A service can build a host's name from a message.
+        if variables.is_empty() && !address.is_local() {
+            shown = label_imported_text(&shown);
+        }
         let refusal = RefusedAddress {
-            address: address.to_string(),
+            address: shown,
             worker: self.process.worker.clone(),
             program: program.to_owned(),
             during_events,
             ignored: is_ignored,
-            variables: self.variables_with(address),
+            variables,
         };
         let is_alike =
             |other: &&RefusedAddress| other.may_hide_effect() == refusal.may_hide_effect();
@@ -186,6 +210,7 @@ impl Observer for ProcessObserver {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::evidence::secrets;
 
     fn observer(role: Role) -> ProcessObserver {
         let url = String::from("postgresql://shop:PRIVATE@localhost:5433/shop");
@@ -194,6 +219,7 @@ mod tests {
             process: Process { worker: String::from("consumer"), incarnation: 2 },
             role: Some(role),
             env: BTreeMap::from([(String::from("LEDGER_URL"), url)]),
+            directory: None,
         }
     }
 
@@ -227,6 +253,27 @@ mod tests {
         observer.note_own(&Address::host("::1", Some(8080)));
         let expected = [(String::from("mail"), true), (String::from("pay:443"), true)];
         assert_eq!(recorded(&observer), expected);
+    }
+
+    #[test]
+    fn a_list_of_brokers_in_a_dotenv_file_is_named() {
+        let dir = tempfile::tempdir().expect("a directory");
+        std::fs::write(dir.path().join(".env"), "\u{feff}BROKERS=a:9092, b:9092\r\nMODE=b\r\n")
+            .expect("a file");
+        let directory = Some(dir.path().display().to_string());
+        let observer = ProcessObserver { directory, ..observer(Role::Consumer) };
+        let expected = UrlVariable { name: String::from("BROKERS"), scheme: String::new() };
+        assert_eq!(observer.variables_with(&Address::host("b", Some(9092))), [expected]);
+    }
+
+    #[test]
+    fn a_host_that_is_named_after_a_sample_is_shown_by_its_origin() {
+        secrets::register_origin(1, "key", "Tenant-88420");
+        secrets::conceal_imported_text();
+        let observer = observer(Role::Producer);
+        refuse(&observer, "tenant-88420.example:80");
+        let (shown, _) = &recorded(&observer)[0];
+        assert!(shown.starts_with("<sample 1: key") && shown.ends_with(">.example:80"), "{shown}");
     }
 
     #[test]
