@@ -234,6 +234,20 @@ fn a_saved_run_on_a_pulsar_cluster_verifies_and_keeps_its_receipts() {
 }
 
 #[test]
+fn saved_runs_keep_their_refused_addresses_and_what_they_allow() {
+    let saved = SavedRuns::from_archives(&["revision-8"]);
+    for (name, code, text) in [
+        ("refused/out", 3, "from NOTIFY_URL), while it handled events"),
+        ("stuck/out", 1, "allow: [malformed]"),
+        ("allowed/out", 0, "Allowed: `malformed`"),
+    ] {
+        let dir = saved.path(name);
+        run(&["verify", &dir]).expect_exit_code(0);
+        assert_stdout(&run(&["judge", &dir]), code, text);
+    }
+}
+
+#[test]
 fn saved_serial_runs_verify_and_keep_their_verdicts() {
     let saved = SavedRuns::from_archives(&["revision-5"]);
     for (name, code, text) in [
