@@ -15,7 +15,7 @@ use crate::brokers::external::kafka_topic_creation::FIRST_VERSION_WITH_FLAG;
 use crate::wire::primitives::{lossy_string, take, take_array, take_varint};
 
 /// These change no topic or group, and return no message.
-const HARMLESS: [ApiKey; 13] = [
+const HARMLESS: [ApiKey; 14] = [
     ApiKey::ApiVersions,
     ApiKey::ConsumerGroupDescribe,
     ApiKey::DescribeCluster,
@@ -29,6 +29,7 @@ const HARMLESS: [ApiKey; 13] = [
     ApiKey::OffsetFetch,
     ApiKey::OffsetForLeaderEpoch,
     ApiKey::PushTelemetry,
+    ApiKey::ShareGroupDescribe,
 ];
 /// The length of a producer id and its epoch.
 const PRODUCER_BYTES: usize = 8 + 2;

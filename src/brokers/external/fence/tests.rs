@@ -167,6 +167,18 @@ fn a_lookup_is_refused_only_for_an_absent_topic_of_others() {
     assert_eq!(refused.try_iter().collect::<Vec<Access>>(), expected);
 }
 
+/// The runner sends these to find the members of a killed service.
+#[test]
+fn every_kind_of_group_can_be_described() {
+    for frame in [
+        frame_of(&messages::DescribeGroupsRequest::default(), 5),
+        frame_of(&messages::ConsumerGroupDescribeRequest::default(), 0),
+        frame_of(&messages::ShareGroupDescribeRequest::default(), 1),
+    ] {
+        assert_eq!(kafka::accesses(&frame), []);
+    }
+}
+
 #[test]
 fn other_and_damaged_kafka_requests_are_unknown() {
     for (frame, request) in [
