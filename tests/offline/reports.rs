@@ -380,8 +380,10 @@ fn every_schema_object_is_closed_and_requires_all_its_properties() {
                 "" => &["crash_map", "service"],
                 // Only a pipeline has it.
                 "/$defs/service_finding" => &["at_fault"],
-                // They need `--against`, a serial run, and a difference.
-                "/$defs/service" => &["comparison", "footprint", "rulings"],
+                // They need `allow`, `--against`, a serial run, and a difference.
+                "/$defs/service" => &["allowed", "comparison", "footprint", "rulings"],
+                // Only a failure has them.
+                "/$defs/service/properties/risks/items" => &["settings"],
                 // Only a question has them.
                 "/$defs/service/properties/inconclusive/items" => &["settings"],
                 "/$defs/service/properties/comparison" => &["accepted"],
