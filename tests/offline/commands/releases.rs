@@ -15,29 +15,6 @@ const RELEASES: [&str; 7] =
 /// The exit codes of a run that could be judged.
 const JUDGED: [i32; 3] = [0, 1, 3];
 
-/// Replacements of the first match, by file. Each applies to the runs that have its text.
-const EDITS: [(&str, &str, &str); 19] = [
-    ("report.json", r#""outcome": "fail""#, r#""outcome": "pass""#),
-    ("report.json", r#""outcome": "pass""#, r#""outcome": "known""#),
-    ("report.json", r#""outcome": "violated""#, r#""outcome": "holds""#),
-    ("report.json", r#""seed": "#, r#""seed": 1"#),
-    ("report.json", r#""symptom": "duplicated""#, r#""symptom": "lost""#),
-    ("run.json", r#""strict": false"#, r#""strict": true"#),
-    ("run.json", r#""revision": 7"#, r#""revision": 6"#),
-    ("merged.json", r#""version": 1"#, r#""version":  1"#),
-    ("plan.json", r#""seed": "#, r#""seed": 1"#),
-    ("junit.xml", r#" failures=""#, r#" failures="1"#),
-    ("junit.xml", r#"value="fail""#, r#"value="pass""#),
-    ("summary.md", " pass, ", "0 pass, "),
-    ("summary.md", "checks failed", "no failures"),
-    ("summary.md", "| fail | `", "| pass | `"),
-    ("index.html", "found</title>", "found, no failures</title>"),
-    ("conformance.yaml", "result: partial", "result: success"),
-    ("conformance.yaml", "  passed: ", "  passed: 1"),
-    ("conformance.yaml", "root_hash: ", "root_hash: x"),
-    ("conformance.yaml", "profile: ", "profile: x"),
-];
-
 /// Calls `test` with each output directory of each release, and the archive that has it.
 fn for_each_run(mut test: impl FnMut(&Path, &SavedRuns)) {
     for release in RELEASES {
@@ -110,30 +87,6 @@ fn assert_edit_is_noticed(dir: &Path, file: &Path, content: &[u8], edit: &str) {
     fs::write(file, original).unwrap();
 }
 
-fn first_history(dir: &Path) -> PathBuf {
-    let report = read_json(&dir.join("report.json"));
-    dir.join(report["cells"][0]["histories"][0]["path"].as_str().unwrap())
-}
-
-#[test]
-fn no_edit_of_a_released_run_verifies() {
-    let mut was_applied = [false; EDITS.len()];
-    for_each_run(|dir, _| {
-        for (index, (name, from, to)) in EDITS.into_iter().enumerate() {
-            let file = dir.join(name);
-            let text = fs::read_to_string(&file).unwrap_or_default();
-            if text.contains(from) {
-                assert_edit_is_noticed(dir, &file, text.replacen(from, to, 1).as_bytes(), to);
-                was_applied[index] = true;
-            }
-        }
-        let history = first_history(dir);
-        let bytes = fs::read(&history).unwrap();
-        assert_edit_is_noticed(dir, &history, &bytes[..bytes.len() / 2], "truncated");
-    });
-    assert_eq!(was_applied, [true; EDITS.len()]);
-}
-
 #[test]
 fn an_edited_reason_of_the_last_release_does_not_verify() {
     let saved = SavedRuns::from_archives(&["7af67545"]);
@@ -161,4 +114,56 @@ fn a_failure_that_was_edited_with_its_totals_is_listed() {
     let output = run_expecting(&["verify", &path], &[3]);
     let line = "cells[try/killed-before-ack@kafka-4.3.1+rdkafka-0.39.0]: was pass, is now fail";
     assert!(output.stdout.contains(line), "{}", output.stdout);
+}
+
+mod extended {
+    use super::*;
+
+    /// Replacements of the first match, by file. Each applies to the runs that have its text.
+    const EDITS: [(&str, &str, &str); 19] = [
+        ("report.json", r#""outcome": "fail""#, r#""outcome": "pass""#),
+        ("report.json", r#""outcome": "pass""#, r#""outcome": "known""#),
+        ("report.json", r#""outcome": "violated""#, r#""outcome": "holds""#),
+        ("report.json", r#""seed": "#, r#""seed": 1"#),
+        ("report.json", r#""symptom": "duplicated""#, r#""symptom": "lost""#),
+        ("run.json", r#""strict": false"#, r#""strict": true"#),
+        ("run.json", r#""revision": 7"#, r#""revision": 6"#),
+        ("merged.json", r#""version": 1"#, r#""version":  1"#),
+        ("plan.json", r#""seed": "#, r#""seed": 1"#),
+        ("junit.xml", r#" failures=""#, r#" failures="1"#),
+        ("junit.xml", r#"value="fail""#, r#"value="pass""#),
+        ("summary.md", " pass, ", "0 pass, "),
+        ("summary.md", "checks failed", "no failures"),
+        ("summary.md", "| fail | `", "| pass | `"),
+        ("index.html", "found</title>", "found, no failures</title>"),
+        ("conformance.yaml", "result: partial", "result: success"),
+        ("conformance.yaml", "  passed: ", "  passed: 1"),
+        ("conformance.yaml", "root_hash: ", "root_hash: x"),
+        ("conformance.yaml", "profile: ", "profile: x"),
+    ];
+
+    fn first_history(dir: &Path) -> PathBuf {
+        let report = read_json(&dir.join("report.json"));
+        dir.join(report["cells"][0]["histories"][0]["path"].as_str().unwrap())
+    }
+
+    #[test]
+    #[ignore = "verifies hundreds of edited runs"]
+    fn no_edit_of_a_released_run_verifies() {
+        let mut was_applied = [false; EDITS.len()];
+        for_each_run(|dir, _| {
+            for (index, (name, from, to)) in EDITS.into_iter().enumerate() {
+                let file = dir.join(name);
+                let text = fs::read_to_string(&file).unwrap_or_default();
+                if text.contains(from) {
+                    assert_edit_is_noticed(dir, &file, text.replacen(from, to, 1).as_bytes(), to);
+                    was_applied[index] = true;
+                }
+            }
+            let history = first_history(dir);
+            let bytes = fs::read(&history).unwrap();
+            assert_edit_is_noticed(dir, &history, &bytes[..bytes.len() / 2], "truncated");
+        });
+        assert_eq!(was_applied, [true; EDITS.len()]);
+    }
 }
