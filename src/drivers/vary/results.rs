@@ -39,7 +39,7 @@ impl fmt::Display for Version {
 pub(super) struct RunResult {
     /// With the observation for each.
     pub(super) symptoms: BTreeMap<Symptom, String>,
-    /// The declared deviations that occurred. They are not among the symptoms.
+    /// The declared deviations that occurred. They explain a symptom, which is still compared.
     pub(super) known: Vec<KnownReport>,
     /// The checks without a result in a run that failed another.
     pub(super) undecided: BTreeSet<String>,
@@ -84,13 +84,11 @@ impl RunResult {
 
     fn add_failures(&mut self, cell: &CellReport, diagnosis: &Diagnosis) {
         self.known.clone_from(&cell.known);
-        // Only deviations of both versions are planned, so these are no difference between them.
         self.known
             .retain(|issue| matches!(issue.status, KnownStatus::Shown | KnownStatus::Unaccepted));
         for finding in &cell.findings {
             let check = &finding.check;
-            let is_known = self.known.iter().any(|issue| issue.check == *check);
-            if is_known || finding.result == FindingResult::Indeterminate {
+            if finding.result == FindingResult::Indeterminate {
                 self.undecided.insert(check.clone());
             } else if finding.result == FindingResult::Violated {
                 let mut symptoms = diagnosis.symptoms.clone();
@@ -103,7 +101,7 @@ impl RunResult {
                 }
             }
         }
-        if self.symptoms.is_empty() && self.known.is_empty() && cell.outcome == Outcome::Fail {
+        if self.symptoms.is_empty() && cell.outcome == Outcome::Fail {
             self.symptoms.insert(Symptom::Check(OTHER_FAILURE.to_owned()), cell.reason.clone());
         }
     }

@@ -36,13 +36,12 @@ pub(super) struct ShippedScenario {
 }
 
 impl ShippedScenario {
-    /// A deviation that is declared for one version is compared like any failure. The upgrade may
-    /// bring it or fix it, or the other version may have it too.
-    fn new(mut subject: Plan, mut reference: Plan) -> Self {
-        let cell = &mut subject.cells[0];
-        let declared_count = cell.known.len();
-        keep_shared_deviations(&mut cell.known, &mut reference.cells[0].known);
-        let is_suspected = cell.known.len() < declared_count;
+    fn new(subject: Plan, reference: Plan) -> Self {
+        let cell = &subject.cells[0];
+        let is_shared = |issue: &KnownIssue| {
+            reference.cells[0].known.iter().any(|other| other.check == issue.check)
+        };
+        let is_suspected = !cell.known.iter().all(is_shared);
         Self { id: cell.scenario.clone(), subject, reference, is_suspected }
     }
 
@@ -52,11 +51,6 @@ impl ShippedScenario {
             Version::Reference => &self.reference,
         }
     }
-}
-
-fn keep_shared_deviations(subject: &mut Vec<KnownIssue>, reference: &mut Vec<KnownIssue>) {
-    subject.retain(|issue| reference.iter().any(|other| other.check == issue.check));
-    reference.retain(|issue| subject.iter().any(|other| other.check == issue.check));
 }
 
 pub(super) fn select(
@@ -123,26 +117,4 @@ fn sort_by_relevance(scenarios: &mut [ShippedScenario]) {
         let is_known = !cell.known.is_empty();
         (!scenario.is_suspected, is_costly, rank.unwrap_or(usize::MAX), is_known)
     });
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn deviation(check: &str) -> KnownIssue {
-        let issue = serde_json::json!({
-            "check": check, "of": {"client": "kafkajs"}, "versions": "<=2.2.4",
-            "reason": "", "url": "", "expires": "2030-01-01", "occurs": "always",
-        });
-        serde_json::from_value(issue).expect("a deviation")
-    }
-
-    #[test]
-    fn only_a_deviation_of_both_versions_is_exempt_from_the_comparison() {
-        let mut subject = vec![deviation("order"), deviation("effects")];
-        let mut reference = vec![deviation("effects"), deviation("deliveries")];
-        keep_shared_deviations(&mut subject, &mut reference);
-        assert_eq!(subject, [deviation("effects")]);
-        assert_eq!(reference, subject);
-    }
 }
