@@ -13,7 +13,7 @@ use crate::reports::notices::deciding_findings;
 use crate::reports::service_details::Service;
 use crate::reports::text::{self, escape_line};
 use crate::reports::wording::{self, format_seconds};
-use crate::reports::{Diagnostics, control_kinds, long_runs};
+use crate::reports::{Diagnostics, acceptance, control_kinds, long_runs};
 use crate::verdict::notes::NearestFault;
 use crate::verdict::{CellReport, SourcedCount};
 
@@ -52,6 +52,7 @@ pub(super) fn full_section(index: usize, cell: &CellReport, diagnostics: &Diagno
                 (controls(cell))
                 (metrics(cell))
                 (values_and_deviations(cell))
+                (accepting_entries(cell, diagnostics))
                 (versions(cell, service))
                 (log_tails(diagnostics.logs.get(&cell.id), |path| path))
                 (evidence(cell))
@@ -320,6 +321,16 @@ pub(super) fn values_and_deviations(cell: &CellReport) -> Markup {
         }
         @for expected in &cell.expectations {
             p { b { "Expected: " } (wording::expectation(expected)) }
+        }
+    }
+}
+
+fn accepting_entries(cell: &CellReport, diagnostics: &Diagnostics) -> Markup {
+    let lines = acceptance::document(diagnostics.notes.get(&cell.id));
+    html! {
+        @if !lines.is_empty() {
+            p { (acceptance::INSTRUCTION) }
+            pre { (lines.join("\n")) }
         }
     }
 }
