@@ -8,6 +8,7 @@ use crate::checks::queries::final_reads_done;
 use crate::checks::state::StateSpec;
 use crate::checks::state::questions::Question;
 use crate::checks::state::risks::policy::{AllowEntry, Consequence};
+use crate::checks::state::risks::skipped_events::SkippedEvents;
 use crate::checks::state::risks::{
     Assessment, Evidence, Risk, RiskRun, assess_bodies, assess_coalescing, refused_writes,
 };
@@ -175,14 +176,11 @@ pub(super) fn of_unit(
     let mut notices: Vec<UnitNotice> = match unit.kind {
         UnitKind::Control(_) => return Vec::new(),
         UnitKind::Baseline => {
-            let are_alike = unit
-                .programs()
-                .all(|program| program.samples.len() <= 1 && program.samples_file.is_none());
-            let mut warnings = warnings::of_fault_free_run(history, are_alike);
+            let mut warnings = warnings::of_fault_free_run(history);
             let learned = super::races::witnessed_spec(unit, history, source);
             warnings.extend(learned.and_then(|spec| warnings::of_batching(&spec.learned.batching)));
             let warnings = warnings.into_iter().map(UnitNotice::Warning);
-            warnings.chain(risks_without_faults(spec, history)).collect()
+            warnings.chain(risks_without_faults(unit, spec, history)).collect()
         }
         UnitKind::Subject => {
             let is_confirmed = unit.chaos().is_some() || faults.iter().all(|fault| fault.landed);
@@ -200,11 +198,18 @@ pub(super) fn of_unit(
 }
 
 /// The harm that a fault-free run shows by itself, and that no comparison with it would find.
-fn risks_without_faults(spec: &StateSpec, history: &History) -> Vec<UnitNotice> {
+fn risks_without_faults(unit: &Unit, spec: &StateSpec, history: &History) -> Vec<UnitNotice> {
     let mut notices = UnitNotice::of_risk(spec, Risk::ChangedBody, assess_bodies(spec, history));
     if spec.is_serial && spec.defaults.contains(Risk::RefusedWrite) {
         let assessments = refused_writes::assess(history);
         notices.extend(UnitNotice::of_risk(spec, Risk::RefusedWrite, assessments));
+    }
+    if spec.is_serial && spec.defaults.contains(Risk::NoEffect) {
+        let mut programs = unit.programs();
+        let are_alike = programs.all(|one| one.samples.len() <= 1 && one.samples_file.is_none());
+        let skipped = SkippedEvents::of(history, are_alike);
+        notices.extend(UnitNotice::of_risk(spec, Risk::CrashLoss, skipped.assess_crash_loss()));
+        notices.extend(UnitNotice::of_risk(spec, Risk::NoEffect, skipped.assess_no_effect()));
     }
     notices.retain(|notice| notice.consequence().is_some());
     notices

@@ -16,7 +16,9 @@ use crate::plan::Cell;
 fn assumed(cell: &Cell, units: &JudgedUnits<'_>) -> BTreeSet<Question> {
     let control_ids = cell.controls.iter().map(|control| &control.unit);
     let judged = cell.subject_ids().chain(control_ids).filter_map(|id| units.get(id.as_str()));
-    let mut questions = BTreeSet::new();
+    let baselines = cell.baseline_ids().filter_map(|id| units.get(id.as_str()));
+    let baseline_notices = baselines.flat_map(|baseline| &baseline.details.notices);
+    let mut questions = BTreeSet::from_iter(baseline_notices.flat_map(UnitNotice::questions));
     for unit in judged {
         questions.extend(unit.state.iter().flat_map(|state| &state.assumed_questions).cloned());
         questions.extend(unit.details.notices.iter().flat_map(UnitNotice::questions));

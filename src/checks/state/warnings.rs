@@ -1,17 +1,15 @@
 //! Finds what a comparison cannot show: problems of the fault-free run itself that lose no event.
 //! They never change a verdict.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 
-use super::bad_message::events_with_effects;
 use super::batching::{Batching, Dependence};
 use super::dead_letters::dlq_events;
 use super::kinds::kinds;
 use super::recorded_tables;
 use crate::checks::{format_count, format_ids};
 use crate::evidence::History;
-use crate::evidence::event::table::events_in;
 use crate::evidence::event::trace::{TracedAction, describe_error_code};
 use crate::evidence::event::{Event, Exit, Process};
 use crate::names::EventSet;
@@ -36,7 +34,7 @@ kinds! {
 pub(crate) enum Warning {
     Crashed { process: Process, exit: Exit, exits: usize },
     Refused { refusals: BTreeSet<Refusal>, events: BTreeSet<String> },
-    Unfinished { dead_lettered: BTreeSet<String>, without_effect: BTreeSet<String> },
+    DeadLettered(BTreeSet<String>),
     ChangedBody { endpoint: String, events: BTreeSet<String> },
     Batching(Vec<(String, Dependence)>),
 }
@@ -55,9 +53,8 @@ impl Refusal {
     }
 }
 
-/// `are_alike` is whether all events come from one template.
-pub(crate) fn of_fault_free_run(history: &History, are_alike: bool) -> Vec<Warning> {
-    let warnings = [crashes(history), refusals(history), unfinished_work(history, are_alike)];
+pub(crate) fn of_fault_free_run(history: &History) -> Vec<Warning> {
+    let warnings = [crashes(history), refusals(history), dead_letters(history)];
     warnings.into_iter().flatten().collect()
 }
 
@@ -86,20 +83,33 @@ pub(crate) fn changed_body(history: &History) -> Option<Warning> {
     })
 }
 
-/// A process may exit at start-up because another one has not yet created its tables.
-fn crashes(history: &History) -> Option<Warning> {
-    let at_work = history.events().skip_while(|event| !matches!(event, Event::Delivered { .. }));
-    let mut crashes = at_work.filter_map(|event| match event {
-        Event::ProgramExited { process, exit, .. } if *exit != Exit::Code(0) => {
-            Some((process.clone(), *exit))
-        }
-        _ => None,
-    });
-    let (process, exit) = crashes.next()?;
-    Some(Warning::Crashed { process, exit, exits: 1 + crashes.count() })
+/// An exit of a service's process with a signal, or with a code other than 0.
+pub(super) struct Crash<'a> {
+    pub(super) at_us: u64,
+    process: &'a Process,
+    exit: Exit,
 }
 
-fn refusals(history: &History) -> Option<Warning> {
+/// The crashes after the first delivery. A process may exit at start-up because another one has not
+/// yet created its tables.
+pub(super) fn crashes_at_work(history: &History) -> impl Iterator<Item = Crash<'_>> {
+    let records = history.records().iter();
+    let at_work = records.skip_while(|record| !matches!(record.event, Event::Delivered { .. }));
+    at_work.filter_map(|record| match &record.event {
+        Event::ProgramExited { process, exit, .. } if *exit != Exit::Code(0) => {
+            Some(Crash { at_us: record.at_us, process, exit: *exit })
+        }
+        _ => None,
+    })
+}
+
+fn crashes(history: &History) -> Option<Warning> {
+    let mut crashes = crashes_at_work(history);
+    let Crash { process, exit, .. } = crashes.next()?;
+    Some(Warning::Crashed { process: process.clone(), exit, exits: 1 + crashes.count() })
+}
+
+pub(super) fn refusals(history: &History) -> Option<Warning> {
     let mut refused: Vec<(Refusal, &[String])> = Vec::new();
     for event in history.events() {
         match event {
@@ -134,23 +144,9 @@ pub(super) fn is_refusal(method: &str, status: u16) -> bool {
     is_unknown_route || status >= 400 && !ROUTINE_STATUSES.contains(&status)
 }
 
-fn unfinished_work(history: &History, are_alike: bool) -> Option<Warning> {
-    let valid = history.event_ids(EventSet::Healthy);
-    let dead_lettered = &dlq_events(recorded_tables(history)) & &valid;
-    let with_effects = events_with_effects(history);
-    // Otherwise the service filters its events, or stores only some of their ids.
-    let is_effect_usual = are_alike && with_effects.len() * 2 > valid.len();
-    let mut without_effect = if is_effect_usual { &valid - &with_effects } else { BTreeSet::new() };
-    // A service that keeps only the latest event of each key may skip the earlier ones of a batch.
-    let stored = events_in(recorded_tables(history));
-    let latest_by_key: BTreeMap<&String, &String> =
-        history.planned_events().map(|planned| (&planned.key, &planned.event)).collect();
-    let latest: BTreeSet<&String> = latest_by_key.into_values().collect();
-    if stored.is_subset(&latest) {
-        without_effect.retain(|event| latest.contains(event));
-    }
-    let is_unfinished = !dead_lettered.is_empty() || !without_effect.is_empty();
-    is_unfinished.then_some(Warning::Unfinished { dead_lettered, without_effect })
+fn dead_letters(history: &History) -> Option<Warning> {
+    let events = &dlq_events(recorded_tables(history)) & &history.event_ids(EventSet::Healthy);
+    (!events.is_empty()).then_some(Warning::DeadLettered(events))
 }
 
 impl Warning {
@@ -158,7 +154,7 @@ impl Warning {
         match self {
             Self::Crashed { .. } => WarningKind::Crash,
             Self::Refused { .. } => WarningKind::RefusedRequest,
-            Self::Unfinished { .. } => WarningKind::UnfinishedWork,
+            Self::DeadLettered(_) => WarningKind::UnfinishedWork,
             Self::ChangedBody { .. } => WarningKind::ChangedBody,
             Self::Batching(_) => WarningKind::Batching,
         }
@@ -167,8 +163,9 @@ impl Warning {
     pub(crate) fn events(&self) -> BTreeSet<String> {
         match self {
             Self::Crashed { .. } | Self::Batching(_) => BTreeSet::new(),
-            Self::Refused { events, .. } | Self::ChangedBody { events, .. } => events.clone(),
-            Self::Unfinished { dead_lettered, without_effect } => dead_lettered | without_effect,
+            Self::Refused { events, .. }
+            | Self::ChangedBody { events, .. }
+            | Self::DeadLettered(events) => events.clone(),
         }
     }
 }
@@ -185,15 +182,8 @@ impl fmt::Display for Warning {
                 write!(f, "without faults, requests failed with {}", errors.join(", "))?;
                 if events.is_empty() { Ok(()) } else { write!(f, ", for {}", format_ids(events)) }
             }
-            Self::Unfinished { dead_lettered, without_effect } => {
-                let fates = [
-                    (dead_lettered, "went to the DLQ"),
-                    (without_effect, "had no effect, unlike the other events"),
-                ];
-                let observed = fates.into_iter().filter(|(events, _)| !events.is_empty());
-                let parts: Vec<String> =
-                    observed.map(|(ids, fate)| format!("{} {fate}", format_ids(ids))).collect();
-                write!(f, "without faults, {}", parts.join(", and "))
+            Self::DeadLettered(events) => {
+                write!(f, "without faults, {} went to the DLQ", format_ids(events))
             }
             Self::Batching(dependences) => {
                 let parts = Vec::from_iter(dependences.iter().map(describe_dependence));

@@ -47,9 +47,7 @@ fn explain_warning(kind: WarningKind) -> String {
     let meaning = match kind {
         WarningKind::Crash => "A process of the service crashed without any fault.",
         WarningKind::RefusedRequest => "A statement or an HTTP request failed without any fault.",
-        WarningKind::UnfinishedWork => {
-            "Without any fault, a valid event went to the DLQ or had no effect."
-        }
+        WarningKind::UnfinishedWork => "Without any fault, a valid event went to the DLQ.",
         WarningKind::ChangedBody => {
             "A request repeated an idempotency key with another body, which real APIs reject."
         }

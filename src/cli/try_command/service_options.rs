@@ -149,6 +149,9 @@ pub(crate) struct ServiceOptions {
     #[arg(long)]
     single_instance: bool,
     /// Count background work as finished after this long without a write [default: 6].
+    ///
+    /// A lower value also declares that the service has no slow timer, so a loss fails without the
+    /// wait for a late retry.
     #[arg(long, value_name = "SECONDS")]
     settle: Option<NonZeroU16>,
     /// Let each outage last this long, to outlast the service's retries [default: 10].

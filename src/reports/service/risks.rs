@@ -41,6 +41,21 @@ const REFUSED_WRITE: Advice = Advice {
     fix: "Correct the write or the schema. Before you acknowledge an event that cannot be stored, \
         send it to a DLQ or record its rejection.",
 };
+const CRASH_LOSS: Advice = Advice {
+    headline: "an event is lost after it has crashed the service, without any fault",
+    fix: "Correct the error in the service's output. Acknowledge an event only after its work, \
+        and not when the client closes.",
+};
+const NO_EFFECT: Advice = Advice {
+    headline: "a valid event is acknowledged without any effect",
+    fix: "A filter does this by design. Otherwise handle the event, or send it to a DLQ before you \
+        acknowledge it.",
+};
+const EXPIRING_KEYS: Advice = Advice {
+    headline: "a fault changes keys that expire",
+    fix: "That does no harm to a cache or a rate limit. If the keys are an effect, list their \
+        table in `--effects`, together with your other effects.",
+};
 
 pub(crate) fn advice(risk: Risk) -> Advice {
     match risk {
@@ -108,6 +123,9 @@ pub(crate) fn advice(risk: Risk) -> Advice {
         Risk::Coalescing => COALESCING,
         Risk::ChangedBody => CHANGED_BODY,
         Risk::RefusedWrite => REFUSED_WRITE,
+        Risk::CrashLoss => CRASH_LOSS,
+        Risk::NoEffect => NO_EFFECT,
+        Risk::ExpiringKeys => EXPIRING_KEYS,
     }
 }
 

@@ -63,8 +63,11 @@ impl Risk {
             | Self::SlowHandler
             | Self::OutputCopies
             | Self::ChangedBody
-            | Self::RefusedWrite => Consequence::Fails,
-            Self::Coalescing | Self::Interleaving => Consequence::Asks,
+            | Self::RefusedWrite
+            | Self::CrashLoss => Consequence::Fails,
+            Self::Coalescing | Self::Interleaving | Self::NoEffect | Self::ExpiringKeys => {
+                Consequence::Asks
+            }
             Self::BlockingRetry
             | Self::NoTimeout
             | Self::Reordering
@@ -78,7 +81,7 @@ impl Risk {
     /// Whether its evidence names the tables, topics or endpoints that it concerns.
     fn has_places(self) -> bool {
         matches!(self, Self::OutputCopies | Self::Coalescing | Self::Interleaving)
-            || matches!(self, Self::ChangedBody | Self::RefusedWrite)
+            || matches!(self, Self::ChangedBody | Self::RefusedWrite | Self::ExpiringKeys)
     }
 }
 

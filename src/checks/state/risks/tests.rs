@@ -70,7 +70,7 @@ pub(in crate::checks::state) fn offset(next: i64) -> Timed {
     (90, json!({"stands": read}))
 }
 
-fn crash() -> Timed {
+pub(super) fn crash() -> Timed {
     (1, json!({"program_exited": {"process": process(), "exit": {"code": 1}, "output": ""}}))
 }
 
@@ -233,8 +233,6 @@ fn a_fault_free_run_gets_warnings_only_for_unusual_behaviour() {
     };
     for (record, expected) in [
         (payments(ALL_PAID), None),
-        (payments("order=e-0002, order=e-0003"), None),
-        (payments("order=e-0001, order=e-0003"), Some(WarningKind::UnfinishedWork)),
         (stored(TableKind::Dlq, "dlq", "event=e-0001"), Some(WarningKind::UnfinishedWork)),
         (crash(), Some(WarningKind::Crash)),
         (sql_error("23505"), None),
@@ -244,7 +242,7 @@ fn a_fault_free_run_gets_warnings_only_for_unusual_behaviour() {
         (call(200, true), Some(WarningKind::ChangedBody)),
     ] {
         let run = history(3, &[record]);
-        let mut found = warnings::of_fault_free_run(&run, true);
+        let mut found = warnings::of_fault_free_run(&run);
         found.extend(warnings::changed_body(&run));
         assert_eq!(found.first().map(Warning::kind), expected, "{found:?}");
     }
