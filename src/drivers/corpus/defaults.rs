@@ -7,18 +7,24 @@ use super::damage::{Damage, Victim};
 use crate::checks::state::risks::policy::Consequence;
 use crate::checks::state::risks::{Assessment, refused_writes};
 use crate::evidence::History;
-use crate::evidence::event::Event;
 use crate::evidence::source::HistorySource;
 use crate::names::Outcome::{self, Fail, Inconclusive, Pass};
 use crate::plan::Cell;
 use crate::verdict::{RunEvidence, judge_with_notes};
 
 /// A recording, a scenario, its outcome without `allow`, and the entries that it needs.
-pub(super) const CASES: [(&str, &str, Outcome, &[&str]); 7] = [
+pub(super) const CASES: [(&str, &str, Outcome, &[&str]); 14] = [
     ("pulsar-correct", "tombstone", Fail, &["tombstone"]),
     ("pulsar-correct", "malformed", Fail, &["malformed"]),
     ("kafka-stored-offsets", "malformed", Fail, &["malformed"]),
     ("kafka-dlq-table-asks", "traffic-content-long-field", Fail, &["bad-field"]),
+    ("kafka-expired-offset", "traffic-retention", Fail, &["expired-offset"]),
+    ("kafka-refused-fetch", "forbidden-delivery", Fail, &["refused-fetch"]),
+    ("kafka-slow-handler", "outlasts-write-inbox-insert", Fail, &["slow-handler"]),
+    ("kafka-changed-body", "http-api-response-lost", Fail, &["changed-body:api"]),
+    ("pulsar-refused-write", "published-twice", Fail, &["refused-write:payments"]),
+    ("kafka-crash-loss", "published-twice", Fail, &["crash-loss"]),
+    ("kafka-no-effect", "published-twice", Inconclusive, &["no-effect"]),
     ("pulsar-two-channels", "killed-after-publish-out-2", Fail, &["output-copies:{topic}-out"]),
     ("kafka-latest-output-fixed", "old-event", Inconclusive, &["coalescing:{topic}-out"]),
     (
@@ -51,7 +57,7 @@ impl Recording {
     }
 
     /// The outcome of the first cell, and the entries that it needs, whether it has them or not.
-    fn judge_allowing(&mut self, entries: &[&str]) -> (Outcome, Vec<String>) {
+    fn judge_allowing(&mut self, entries: &[&str]) -> (Outcome, BTreeSet<String>) {
         self.adopt_defaults(entries);
         let recorded = &self.evidence;
         let source = HistorySource::Memory(&recorded.histories);
@@ -64,10 +70,10 @@ impl Recording {
 }
 
 fn assert_needs(recording: &mut Recording, outcome: Outcome, entries: &[&str]) {
-    let needed = Vec::from_iter(entries.iter().map(ToString::to_string));
+    let needed = BTreeSet::from_iter(entries.iter().map(ToString::to_string));
     let name = recording.name.clone();
     assert_eq!(recording.judge_allowing(entries), (Pass, needed.clone()), "{name}");
-    let others = ["refused-fetch", "output-copies:other", "coalescing:other", "changed-body:other"];
+    let others = ["no-timeout", "output-copies:other", "coalescing:other", "changed-body:other"];
     assert_eq!(recording.judge_allowing(&others), (outcome, needed.clone()), "{name}");
     assert_eq!(recording.judge_allowing(&[]), (outcome, needed), "{name}");
 }
@@ -77,19 +83,6 @@ fn harm_fails_and_a_possible_design_asks_until_it_is_allowed() {
     for (name, scenario, outcome, entries) in CASES {
         assert_needs(&mut Recording::of_scenario(name, scenario), outcome, entries);
     }
-}
-
-#[test]
-fn a_repeated_key_with_another_body_fails_until_it_is_allowed() {
-    let mut recording = Recording::of_scenario("kafka-correct", "http-pay-response-lost");
-    let mut records = recording.history(&recording.cell().subject).records().to_vec();
-    for record in &mut records {
-        if let Event::HttpCall(call) = &mut record.event {
-            call.changes_body = !call.is_effect;
-        }
-    }
-    recording.replace_subject(History::from_records(records));
-    assert_needs(&mut recording, Fail, &["changed-body:pay"]);
 }
 
 #[test]
