@@ -16,8 +16,12 @@
 
 // The futures of a unit's phases nest deeper than the default allows in a release build.
 #![recursion_limit = "256"]
+#![warn(unreachable_pub)]
 // Only the runner uses many items of the pure modules. The full build finds what is really unused.
-#![cfg_attr(any(checks_only, not(feature = "servers")), allow(dead_code, unused_imports))]
+#![cfg_attr(
+    any(checks_only, not(feature = "servers")),
+    allow(dead_code, unreachable_pub, unused_imports)
+)]
 
 // The modules, lowest layer first. Each may use only those above it in this list.
 #[cfg(test)]
@@ -27,97 +31,78 @@ mod erased;
 
 mod user_file;
 
-#[doc(hidden)]
-pub mod names;
+mod names;
 
-#[doc(hidden)]
-pub mod wait;
+mod wait;
 
-#[doc(hidden)]
-pub mod wire;
+mod wire;
 
-#[doc(hidden)]
-pub mod evidence;
+mod evidence;
 
 mod completion;
 
-#[doc(hidden)]
-pub mod spec;
+mod spec;
 
-#[doc(hidden)]
-pub mod checks;
+mod checks;
 
 // `ci/test-checks` leaves out the rest, so that a test answers soon after an edit above.
 #[cfg(not(checks_only))]
-#[doc(hidden)]
-pub mod suite;
+mod suite;
 
 #[cfg(not(checks_only))]
-#[doc(hidden)]
-pub mod plan;
+mod plan;
 
 #[cfg(not(checks_only))]
-#[doc(hidden)]
-pub mod crash;
+mod crash;
 
 #[cfg(not(checks_only))]
-#[doc(hidden)]
-pub mod verdict;
+mod verdict;
 
 #[cfg(not(checks_only))]
-#[doc(hidden)]
-pub mod reports;
+mod reports;
 
 #[cfg(not(checks_only))]
-#[doc(hidden)]
-pub mod saved;
+mod saved;
 
 #[cfg(not(checks_only))]
-#[doc(hidden)]
-pub mod env;
+mod env;
 
 #[cfg(not(checks_only))]
-#[doc(hidden)]
-pub mod process;
+mod process;
 
 #[cfg(not(checks_only))]
-#[doc(hidden)]
-pub mod containers;
+mod containers;
 
 #[cfg(not(checks_only))]
-#[doc(hidden)]
-pub mod proxy;
+mod proxy;
 
 #[cfg(not(checks_only))]
-#[doc(hidden)]
-pub mod brokers;
+mod brokers;
 
 #[cfg(all(feature = "servers", not(checks_only)))]
-#[doc(hidden)]
-pub mod workers;
+mod workers;
 
 #[cfg(all(feature = "servers", not(checks_only)))]
-#[doc(hidden)]
-pub mod effects;
+mod effects;
 
 #[cfg(not(checks_only))]
 mod stores;
 
 #[cfg(not(checks_only))]
-#[doc(hidden)]
-pub mod faults;
+mod faults;
 
 #[cfg(all(feature = "servers", not(checks_only)))]
-#[doc(hidden)]
-pub mod run;
+mod run;
 
 #[cfg(all(feature = "servers", not(checks_only)))]
-#[doc(hidden)]
-pub mod drivers;
+mod drivers;
 
 #[cfg(all(feature = "servers", not(checks_only)))]
+mod cli;
+
+#[cfg(not(checks_only))]
 #[doc(hidden)]
-pub mod cli;
+pub mod internals;
 
 #[cfg(not(checks_only))]
 #[doc(inline)]

@@ -9,21 +9,21 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 #[expect(unsafe_code, reason = "sqlx and testcontainers take these settings from the environment")]
 fn main() -> ExitCode {
-    ackproof::cli::redaction::capture_environment();
+    ackproof::internals::capture_environment();
     // Inherited settings describe the user's own database. Removing them here covers the runner's
     // connections and every child process. Variables from a suite are set per process, later.
     for (name, _) in std::env::vars_os().filter(|(name, _)| configures_postgres(name)) {
         // SAFETY: no other thread exists yet, and `vars_os` iterates over a copy.
         unsafe { std::env::remove_var(name) };
     }
-    for (name, value) in ackproof::containers::engine::select_context() {
+    for (name, value) in ackproof::internals::select_context() {
         // SAFETY: no other thread exists yet.
         match value {
             Some(value) => unsafe { std::env::set_var(name, value) },
             None => unsafe { std::env::remove_var(name) },
         }
     }
-    ExitCode::from(ackproof::cli::command::main())
+    ExitCode::from(ackproof::internals::run_command_line())
 }
 
 /// Matches the naming scheme of libpq, because drivers and new releases add variables to it.

@@ -4,7 +4,7 @@
 pub(crate) mod action;
 pub(crate) mod address;
 pub(crate) mod client_setting;
-pub mod event_id;
+pub(crate) mod event_id;
 pub(crate) mod id_scope;
 pub(crate) mod identity;
 pub(crate) mod interaction;
@@ -97,7 +97,7 @@ pub enum Failpoint {
 
 impl Failpoint {
     /// Whether the event's effect is still uncommitted at this failpoint.
-    pub fn is_before_commit(self) -> bool {
+    pub(crate) fn is_before_commit(self) -> bool {
         matches!(self, Self::Received | Self::BeforeEffect | Self::InTransaction)
     }
 
@@ -132,12 +132,12 @@ pub enum Role {
 
 impl Role {
     /// Whether the worker is given the workload, and finishes when that is done.
-    pub fn has_workload(self) -> bool {
+    pub(crate) fn has_workload(self) -> bool {
         matches!(self, Self::Producer | Self::Application)
     }
 
     /// Whether the role is on the publishing side, which can use a different client from the rest.
-    pub fn publishes(self) -> bool {
+    pub(crate) fn publishes(self) -> bool {
         matches!(self, Self::Producer | Self::Application | Self::Relay)
     }
 }
@@ -160,7 +160,7 @@ pub enum RowStatus {
 
 impl RowStatus {
     /// Whether a relay will still publish the row.
-    pub fn awaits_publish(self) -> bool {
+    pub(crate) fn awaits_publish(self) -> bool {
         matches!(self, Self::Pending | Self::Failed)
     }
 }
@@ -376,12 +376,12 @@ pub struct Position {
     /// Physical topic name, without a scheme or partition suffix.
     pub topic: String,
     /// The position within the topic.
-    pub place: LogCoordinates,
+    pub(crate) place: LogCoordinates,
 }
 
 /// A Kafka partition and offset, or a Pulsar message id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum LogCoordinates {
+pub(crate) enum LogCoordinates {
     Offset { partition: i32, offset: i64 },
     Entry { ledger: u64, entry: i64, batch: Option<i32> },
 }
@@ -446,7 +446,7 @@ impl<'de> Deserialize<'de> for Position {
 }
 
 /// An alias for the frames that send a statement or its data to PostgreSQL.
-pub const STATEMENT: &str = "Statement";
+pub(crate) const STATEMENT: &str = "Statement";
 
 /// An alias for the frames at which PostgreSQL runs a statement. `BEGIN`, `COMMIT` and `ROLLBACK`
 /// have kinds of their own, and do not match it.
@@ -454,7 +454,7 @@ pub(crate) const SQL: &str = "Sql";
 
 /// Whether a frame kind matches a name or an alias. A compound kind such as `Query+Commit` also
 /// matches each of its parts.
-pub fn kind_matches(kind: &str, name: &str) -> bool {
+pub(crate) fn kind_matches(kind: &str, name: &str) -> bool {
     let aliases: &[&str] = match name {
         STATEMENT => &["Query", "Bind", "CopyData"],
         SQL => &["Query", "Execute", "CopyData"],

@@ -30,12 +30,12 @@ use crate::reports::service::facts::{FACTS_VERSION, ServiceFacts};
 use crate::verdict::{REVISION, RunRecord, RunReport, UnitRun};
 
 /// The file name of the plan in the output directory.
-pub const PLAN_FILE: &str = "plan.json";
+pub(crate) const PLAN_FILE: &str = "plan.json";
 /// The file name of the run record in the output directory.
-pub const RUN_FILE: &str = "run.json";
+pub(crate) const RUN_FILE: &str = "run.json";
 const NOT_A_LOCAL_FILE: &str = "not a regular file in the output directory";
 /// The format version of `run.json`.
-pub const RUN_VERSION: u32 = 3;
+pub(crate) const RUN_VERSION: u32 = 3;
 /// The key of the report revision in `run.json`, where the root hash covers it.
 pub(crate) const REVISION_KEY: &str = "revision";
 /// The key of the [`ServiceFacts`] in `run.json`.
@@ -156,7 +156,7 @@ pub fn read_plan(dir: &Path) -> Result<Plan, EvidenceError> {
 }
 
 /// Reads `run.json`, and rejects an unsupported format version.
-pub fn read_run_record(dir: &Path) -> Result<RunRecord, EvidenceError> {
+pub(crate) fn read_run_record(dir: &Path) -> Result<RunRecord, EvidenceError> {
     read_run_file(dir).map(|file| file.record)
 }
 
@@ -229,7 +229,10 @@ fn recover_unit(dir: &Path, run_id: &str, unit_id: &str) -> Option<UnitRun> {
 }
 
 /// Reads a JSON document, and rejects it unless it has the expected format version.
-pub fn read_versioned<T: DeserializeOwned>(path: &Path, expected: u32) -> Result<T, EvidenceError> {
+pub(crate) fn read_versioned<T: DeserializeOwned>(
+    path: &Path,
+    expected: u32,
+) -> Result<T, EvidenceError> {
     #[derive(Deserialize)]
     struct Versioned {
         version: Option<u64>,

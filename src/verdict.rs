@@ -19,10 +19,10 @@ pub(crate) mod against;
 mod cell;
 pub(crate) mod chance;
 mod chaos;
-pub mod client_behaviour;
-pub mod command;
+pub(crate) mod client_behaviour;
+pub(crate) mod command;
 mod control;
-pub mod crash_map;
+pub(crate) mod crash_map;
 mod defects;
 pub(crate) mod diagnosis;
 mod facts;
@@ -51,7 +51,7 @@ pub(crate) mod setup_failure;
 mod slowness;
 pub(crate) mod state;
 mod sweep_coverage;
-pub mod timeline;
+pub(crate) mod timeline;
 mod timers;
 mod unfired;
 mod unit;
@@ -64,7 +64,7 @@ pub(crate) use run_report::{
 };
 
 /// Version of the report document.
-pub const REPORT_VERSION: u32 = 2;
+pub(crate) const REPORT_VERSION: u32 = 2;
 
 /// Revision of the report wording, the verdict rules and the official scenario set. Increase it
 /// when any of them changes after a release, so that `verify` still accepts earlier runs.
@@ -117,12 +117,12 @@ pub struct Host {
 pub struct ServerRun {
     pub kind: ServerKind,
     pub pin: String,
-    pub image: String,
+    pub(crate) image: String,
     /// Image id or repository digest.
-    pub digest: String,
+    pub(crate) digest: String,
     /// `local` or `upstream`.
     pub source: String,
-    pub boot_ms: u64,
+    pub(crate) boot_ms: u64,
 }
 
 /// The time and memory that the workers of one manifest used.
@@ -132,12 +132,12 @@ pub struct WorkerRun {
     /// The manifest's name.
     pub name: String,
     /// Close to zero if the build was cached.
-    pub build_ms: u64,
+    pub(crate) build_ms: u64,
     /// The sum of the durations of its units, which run in parallel.
-    pub units_ms: u64,
+    pub(crate) units_ms: u64,
     /// The peak resident memory of its largest process in KiB, measured when the process was
     /// stopped. `None` if none was.
-    pub peak_kib: Option<u64>,
+    pub(crate) peak_kib: Option<u64>,
 }
 
 /// The history file and the timing of one unit.
@@ -175,7 +175,7 @@ pub struct RunInfo {
     pub command: Vec<String>,
     pub seed: u64,
     pub profile: String,
-    pub host: Host,
+    pub(crate) host: Host,
     pub duration_ms: u64,
     pub cancelled: bool,
     /// The failed cell after which no unit was started.
@@ -183,7 +183,7 @@ pub struct RunInfo {
     /// Known issues count as failures.
     pub strict: bool,
     /// Cells that were left out. If there are any, the run covers only a part of the profile.
-    pub left_out: Vec<ExcludedCells>,
+    pub(crate) left_out: Vec<ExcludedCells>,
     pub suite_hash: String,
     /// SHA-256 over the paths and hashes of `plan.json`, `run.json` and all histories.
     pub root_hash: String,

@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// Progress can extend a deadline to this multiple of its original limit.
-pub const MAX_DEADLINE_FACTOR: u32 = 3;
+pub(crate) const MAX_DEADLINE_FACTOR: u32 = 3;
 
 /// Whole milliseconds, the unit of histories and reports.
-pub fn millis(duration: Duration) -> u64 {
+pub(crate) fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
@@ -30,14 +30,14 @@ pub struct Deadline {
 
 impl Deadline {
     /// Expires after `limit`, unless it is extended.
-    pub fn within(limit: Duration) -> Self {
+    pub(crate) fn within(limit: Duration) -> Self {
         let now = Instant::now();
         let at = Arc::new(Mutex::new(now + limit));
         let hard_limit = Arc::new(Mutex::new(now + limit * MAX_DEADLINE_FACTOR));
         Self { at, extension: limit / 2, hard_limit, postponement: Arc::default() }
     }
 
-    pub fn note_progress(&self) {
+    pub(crate) fn note_progress(&self) {
         let extended = Instant::now() + self.extension - self.postponement();
         let mut at = self.at.lock().unwrap_or_else(PoisonError::into_inner);
         *at = extended.clamp(*at, self.hard_limit());
@@ -50,7 +50,7 @@ impl Deadline {
     }
 
     /// Whether it cannot be extended further. A timeout then means slow work, not stuck work.
-    pub fn is_at_hard_limit(&self) -> bool {
+    pub(crate) fn is_at_hard_limit(&self) -> bool {
         *self.at.lock().unwrap_or_else(PoisonError::into_inner) == self.hard_limit()
     }
 
@@ -118,9 +118,9 @@ impl PollOutcome<()> {
 #[error("waited {} ms for {what}; last seen: {last_seen}", waited.as_millis())]
 pub struct WaitError {
     /// Describes the condition.
-    pub what: String,
-    pub waited: Duration,
-    pub last_seen: String,
+    pub(crate) what: String,
+    pub(crate) waited: Duration,
+    pub(crate) last_seen: String,
 }
 
 /// Calls `poll` at each interval until it returns `Done` or the deadline passes. It is called at
@@ -159,12 +159,12 @@ where
 }
 
 /// Sleeps for a fault that has a duration, or before a retry. To wait for a condition, use `until`.
-pub async fn sleep_until(end: Instant) {
+pub(crate) async fn sleep_until(end: Instant) {
     tokio::time::sleep_until(end.into()).await;
 }
 
 /// Blocks the thread. Used only to measure the runner's own scheduling delay.
-pub fn sleep_blocking(period: Duration) {
+pub(crate) fn sleep_blocking(period: Duration) {
     std::thread::sleep(period);
 }
 

@@ -7,11 +7,9 @@ mod load;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
-use ackproof::evidence::event::Process;
-use ackproof::names::ServerKind;
-use ackproof::process::sockets::SocketOwner;
-use ackproof::proxy::{FrameInjection, ProxyHooks, ProxyListener};
-use ackproof::wire::Frame;
+use ackproof::internals::{
+    Frame, FrameInjection, Process, ProxyHooks, ProxyListener, ServerKind, SocketOwner,
+};
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 

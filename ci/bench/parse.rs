@@ -4,7 +4,7 @@ use std::error::Error;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 
-use ackproof::evidence::event::Record;
+use ackproof::internals::Record;
 
 // The same as in the `ackproof` binary.
 #[global_allocator]

@@ -4,9 +4,9 @@ use super::chance::Rng;
 use super::wire::{BrokerError, ConnectionParser, Direction, EventIndex};
 
 /// The direction and bytes of one read from a connection.
-pub type Chunk = (Direction, Vec<u8>);
+pub(crate) type Chunk = (Direction, Vec<u8>);
 
-pub fn parse_chunk(line: &str) -> Chunk {
+pub(crate) fn parse_chunk(line: &str) -> Chunk {
     let direction = if line.starts_with('>') { Direction::ToServer } else { Direction::ToWorker };
     let hex_pairs = line.as_bytes()[1..].chunks(2);
     let parse_hex = |pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap_or("0"), 16);
@@ -14,7 +14,7 @@ pub fn parse_chunk(line: &str) -> Chunk {
 }
 
 /// Swaps, duplicates, deletes or splits chunks, or changes single bytes.
-pub fn mutate(capture: &[Chunk], rng: &mut Rng) -> Vec<Chunk> {
+pub(crate) fn mutate(capture: &[Chunk], rng: &mut Rng) -> Vec<Chunk> {
     let mut chunks = capture.to_vec();
     for _ in 0..rng.below(6) {
         let source = rng.below(chunks.len());
@@ -43,7 +43,7 @@ pub fn mutate(capture: &[Chunk], rng: &mut Rng) -> Vec<Chunk> {
 }
 
 /// Returns the number of frames, or `None` if the forwarded bytes differ from the input.
-pub fn replay(mut parser: ConnectionParser, chunks: &[Chunk]) -> Option<u64> {
+pub(crate) fn replay(mut parser: ConnectionParser, chunks: &[Chunk]) -> Option<u64> {
     let mut known_events = EventIndex::default();
     let mut forwarded = [Vec::new(), Vec::new()];
     let mut frames = 0;

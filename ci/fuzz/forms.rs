@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use ackproof::suite::effective_scenario::EffectiveScenario;
-use ackproof::suite::{load, validate};
+use ackproof::internals::{EffectiveScenario, validate};
+use ackproof::load;
 
 use crate::chance::Rng;
 

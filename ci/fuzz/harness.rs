@@ -8,11 +8,11 @@ use super::chance::{Rng, peak_rss_kb};
 
 const MAX_RSS_KB: u64 = 200 * 1024;
 
-pub fn run(name: &str, check_input: impl Fn(&mut Rng) + RefUnwindSafe) -> ExitCode {
+pub(crate) fn run(name: &str, check_input: impl Fn(&mut Rng) + RefUnwindSafe) -> ExitCode {
     run_with(name, std::env::args().skip(1), check_input)
 }
 
-pub fn run_with(
+pub(crate) fn run_with(
     name: &str,
     arguments: impl Iterator<Item = String>,
     check_input: impl Fn(&mut Rng) + RefUnwindSafe,

@@ -12,7 +12,9 @@ mod user_file;
 
 /// The paths under which `codec` finds these in the library. `suites.rs` fuzzes the YAML parser.
 mod suite {
-    pub(crate) use ackproof::suite::problem;
+    pub(crate) mod problem {
+        pub(crate) use ackproof::internals::suggest;
+    }
 
     pub(crate) mod parse {
         pub(crate) fn parse_document_with_line(text: &str) -> Result<serde_json::Value, String> {

@@ -15,8 +15,8 @@ use std::process::ExitCode;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use ackproof::suite::rule::Rule;
-use ackproof::suite::{Problem, load, validate};
+use ackproof::internals::{Rule, validate};
+use ackproof::{Problem, load};
 use chance::{Rng, peak_rss_kb};
 use damage::Corpus;
 

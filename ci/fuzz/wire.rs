@@ -9,9 +9,8 @@ use std::panic::AssertUnwindSafe;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use ackproof::names::ServerKind;
-use ackproof::wire::Direction::{ToServer, ToWorker};
-use ackproof::wire::{self, ConnectionParser};
+use ackproof::internals::Direction::{ToServer, ToWorker};
+use ackproof::internals::{self as wire, ConnectionParser, ServerKind};
 use captures::{Chunk, mutate, parse_chunk, replay};
 use chance::{Rng, peak_rss_kb};
 
@@ -56,7 +55,7 @@ fn fuzz(seed: u64, connections: u64, time_limit: Duration) -> std::io::Result<bo
         let chunks = mutate(capture, &mut rng);
         tried += 1;
         // Inspect no kind of frame, one kind, or all kinds.
-        let kinds = ackproof::wire::frame_kinds(*server);
+        let kinds = wire::frame_kinds(*server);
         let inspected_kinds = match rng.below(3) {
             2 => kinds.into_iter().collect(),
             count => (0..count).map(|_| rng.choose(&kinds).clone()).collect(),

@@ -12,9 +12,9 @@ pub(crate) mod external;
 #[cfg(feature = "servers")]
 pub(crate) mod input_topics;
 #[cfg(feature = "servers")]
-pub mod kafka;
+pub(crate) mod kafka;
 #[cfg(feature = "servers")]
-pub mod pulsar;
+pub(crate) mod pulsar;
 #[cfg(feature = "servers")]
 pub(crate) mod schemas;
 #[cfg(feature = "servers")]
@@ -23,7 +23,9 @@ mod timeouts;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[cfg(feature = "servers")]
-pub use adapters::{InvalidSetting, connect, server_spec};
+pub(crate) use adapters::InvalidSetting;
+#[cfg(feature = "servers")]
+pub use adapters::{connect, server_spec};
 use async_trait::async_trait;
 
 use crate::evidence::cursor::Cursor;
@@ -41,11 +43,11 @@ pub struct UnitNames {
     /// Kafka: `<source>.DLT`; Pulsar: `<source>-<subscription>-DLQ`.
     pub dead_letter: String,
     /// Pulsar: `<source>-<subscription>-RETRY`, which the client creates. Never created on Kafka.
-    pub retry: String,
+    pub(crate) retry: String,
     /// The consumer group or subscription of each destination.
     pub destinations: BTreeMap<String, String>,
     /// The groups in `destinations` that are Kafka share groups.
-    pub share_groups: BTreeSet<String>,
+    pub(crate) share_groups: BTreeSet<String>,
     /// Group or subscription of the redriver on the dead letter topic.
     pub redriver: String,
 }
@@ -67,9 +69,9 @@ pub struct Attestation {
     /// The source of the evidence.
     pub grade: EvidenceSource,
     /// The name and hash of the file that the version was read from.
-    pub artifact: Option<String>,
+    pub(crate) artifact: Option<String>,
     /// Supporting evidence from the running server, such as a summary of its API versions.
-    pub plausibility: Option<String>,
+    pub(crate) plausibility: Option<String>,
 }
 
 /// The outcome of an admin action, or of a check that a topic or subscription is absent.
@@ -87,8 +89,8 @@ pub struct AdminOutcome {
 pub struct BrokerError {
     pub broker: BrokerKind,
     /// The operation that failed, such as `create a topic`.
-    pub what: String,
-    pub detail: String,
+    pub(crate) what: String,
+    pub(crate) detail: String,
 }
 
 /// The content of a committed message. Unlike a [`LogEntry`], it is never recorded.
@@ -106,7 +108,7 @@ pub struct StoredMessage {
 }
 
 /// Receives consecutive parts of a log, which can be empty.
-pub type LogSink<'a> = dyn FnMut(Vec<LogEntry>) + Send + 'a;
+pub(crate) type LogSink<'a> = dyn FnMut(Vec<LogEntry>) + Send + 'a;
 
 /// The runner's access to one running broker. Calls may be repeated and may run concurrently. Each
 /// times out after at most 10 s (`provision`, `create` and `administer`: 60 s; reading a log: 60 s

@@ -30,7 +30,7 @@ pub(super) struct TimeoutBroker<B> {
 }
 
 impl<B: Broker> TimeoutBroker<B> {
-    pub fn new(inner: B, timeout: Duration) -> Self {
+    pub(crate) fn new(inner: B, timeout: Duration) -> Self {
         Self { inner, timeout }
     }
 

@@ -18,7 +18,7 @@ use crate::names::EvidenceSource;
 #[serde(deny_unknown_fields)]
 pub struct BalanceSpec {
     /// The lowest balance allowed at any time.
-    pub never_below: i64,
+    pub(crate) never_below: i64,
 }
 
 impl Rule for BalanceSpec {

@@ -21,7 +21,7 @@ pub enum Bound {
 
 impl Bound {
     /// Whether this number is inside the bound.
-    pub fn allows(self, number: u64) -> bool {
+    pub(crate) fn allows(self, number: u64) -> bool {
         match self {
             Self::Exactly(bound) => number == bound,
             Self::AtLeast(bound) => number >= bound,
@@ -50,7 +50,7 @@ impl Bound {
     }
 
     /// Whether the bound requires at least one.
-    pub fn excludes_zero(self) -> bool {
+    pub(crate) fn excludes_zero(self) -> bool {
         !self.allows(0)
     }
 }

@@ -27,7 +27,7 @@ pub struct DeadLettersSpec {
     /// DLQ copies per event. At least one is required unless the bound allows only zero.
     pub copies: Bound,
     /// How closely each copy must match the original message.
-    pub fidelity: Fidelity,
+    pub(crate) fidelity: Fidelity,
     /// The properties (headers) that each dead letter must carry, with their required values.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub carries: BTreeMap<String, Carried>,
@@ -39,7 +39,7 @@ pub struct DeadLettersSpec {
 /// How closely a dead letter must match the original message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Fidelity {
+pub(crate) enum Fidelity {
     /// Only the event id must match.
     Id,
     /// The payload and every producer property must match byte for byte. Extra properties are

@@ -28,7 +28,7 @@ const SUPERSEDED: &str = "superseded";
 /// A final state that accounts for an event, for one consumer group or subscription.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Disposition {
+pub(crate) enum Disposition {
     /// Its effect is in the database.
     Effect,
     /// It was skipped because a newer event with the same key had been applied.
@@ -50,7 +50,7 @@ pub enum Disposition {
 
 /// The conclusion from an event's dispositions.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum EventFate {
+pub(crate) enum EventFate {
     /// A disposition accounts for it.
     Accounted,
     /// It may never have been published, so it counts as neither lost nor duplicated.
@@ -63,18 +63,18 @@ pub enum EventFate {
 
 /// The final state of one event for one consumer group or subscription.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EventAccount {
+pub(crate) struct EventAccount {
     /// Whether the event is known to have been published.
-    pub publication: PublishStatus,
+    pub(crate) publication: PublishStatus,
     /// The number of database changes. More than one means that it was processed twice.
     pub effects: u64,
-    pub dispositions: BTreeSet<Disposition>,
-    pub fate: EventFate,
+    pub(crate) dispositions: BTreeSet<Disposition>,
+    pub(crate) fate: EventFate,
 }
 
 /// Two dispositions that an event may have at the same time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct DispositionOverlap {
+pub(crate) struct DispositionOverlap {
     /// The pair, in the order in which [`Disposition`] declares them.
     pub of: (Disposition, Disposition),
     pub when: OverlapCondition,
@@ -83,14 +83,14 @@ pub struct DispositionOverlap {
 
 /// The scenarios in which two dispositions may overlap.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OverlapCondition {
+pub(crate) enum OverlapCondition {
     Always,
     /// Only scenarios that may end with unacknowledged messages.
     NotDrained,
 }
 
 /// Any other pair of dispositions fails the `conserved` check.
-pub const LEGAL_OVERLAPS: [DispositionOverlap; 7] = [
+pub(crate) const LEGAL_OVERLAPS: [DispositionOverlap; 7] = [
     DispositionOverlap {
         of: (Disposition::Effect, Disposition::Backlog),
         when: OverlapCondition::NotDrained,
@@ -130,7 +130,7 @@ pub const LEGAL_OVERLAPS: [DispositionOverlap; 7] = [
 
 impl EventAccount {
     /// Whether the event was published but not applied, rejected, superseded or compacted away.
-    pub fn is_unresolved(&self) -> bool {
+    pub(crate) fn is_unresolved(&self) -> bool {
         let resolutions = [
             Disposition::Effect,
             Disposition::Superseded,
@@ -142,12 +142,12 @@ impl EventAccount {
     }
 
     /// Whether the event has a dead letter that still awaits a redrive or an operator.
-    pub fn is_dead_lettered(&self) -> bool {
+    pub(crate) fn is_dead_lettered(&self) -> bool {
         self.dispositions.contains(&Disposition::DeadLettered)
     }
 
     /// The first pair of dispositions that [`LEGAL_OVERLAPS`] does not allow.
-    pub fn illegal_overlap(&self, scope: &Scope) -> Option<(Disposition, Disposition)> {
+    pub(crate) fn illegal_overlap(&self, scope: &Scope) -> Option<(Disposition, Disposition)> {
         let is_legal = |pair: (Disposition, Disposition)| {
             LEGAL_OVERLAPS.iter().any(|overlap| {
                 overlap.of == pair && (overlap.when == OverlapCondition::Always || !scope.drained)
@@ -181,7 +181,7 @@ pub(crate) fn cached_accounts(
 ///
 /// # Errors
 /// Names the missing final read, if that leaves every event undecided.
-pub fn accounts(history: &History, scope: &Scope) -> Result<EventAccounts, String> {
+pub(crate) fn accounts(history: &History, scope: &Scope) -> Result<EventAccounts, String> {
     build_accounts(history, scope).map_err(|missing| missing.to_string())
 }
 

@@ -19,19 +19,19 @@ pub struct GapsSpec {
     /// The events to check.
     pub of: EventSet,
     /// The gaps to measure.
-    pub between: Between,
+    pub(crate) between: Between,
     /// The minimum gap, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub at_least_ms: Option<u64>,
+    pub(crate) at_least_ms: Option<u64>,
     /// The maximum gap, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub at_most_ms: Option<u64>,
+    pub(crate) at_most_ms: Option<u64>,
 }
 
 /// The deliveries of an event to compare.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Between {
+pub(crate) enum Between {
     /// Every pair of consecutive deliveries.
     All,
     /// Only the first and second deliveries.

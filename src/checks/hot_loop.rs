@@ -12,7 +12,7 @@ use crate::names::EvidenceSource;
 
 /// The `hot_loop` check. Its limit is [`Scope::delivery_cap`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct HotLoop;
+pub(crate) struct HotLoop;
 
 impl Rule for HotLoop {
     fn apply(&self, history: &History, scope: &Scope) -> Examination {

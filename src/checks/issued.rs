@@ -17,7 +17,7 @@ use crate::names::EvidenceSource;
 pub struct IssuedSpec {
     /// The number of items available per key.
     #[schemars(range(min = 1, max = 100_000))]
-    pub stock: u64,
+    pub(crate) stock: u64,
 }
 
 impl Rule for IssuedSpec {

@@ -14,7 +14,7 @@ const DONE: &str = "done";
 
 /// The `links_only` check. It has no settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LinksOnly;
+pub(crate) struct LinksOnly;
 
 impl Rule for LinksOnly {
     fn apply(&self, history: &History, _scope: &Scope) -> Examination {

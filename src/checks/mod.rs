@@ -17,67 +17,67 @@ use crate::spec::FaultSpec;
 use crate::spec::swap::ServerUpgradePath;
 
 pub(crate) mod aborted_reads;
-pub mod acknowledged;
-pub mod agrees;
-pub mod announced;
-pub mod answers;
-pub mod balance;
+pub(crate) mod acknowledged;
+pub(crate) mod agrees;
+pub(crate) mod announced;
+pub(crate) mod answers;
+pub(crate) mod balance;
 mod bound;
 pub(crate) mod caveat;
-pub mod charges;
+pub(crate) mod charges;
 mod compaction;
-pub mod confirmed;
-pub mod conserved;
-pub mod dead_letters;
-pub mod deliveries;
-pub mod disposition;
-pub mod drained;
-pub mod effects;
-pub mod envelope;
+pub(crate) mod confirmed;
+pub(crate) mod conserved;
+pub(crate) mod dead_letters;
+pub(crate) mod deliveries;
+pub(crate) mod disposition;
+pub(crate) mod drained;
+pub(crate) mod effects;
+pub(crate) mod envelope;
 pub(crate) mod exercised;
 pub(crate) mod fault_windows;
 mod finding;
-pub mod gaps;
-pub mod gives_up;
-pub mod hot_loop;
-pub mod issued;
+pub(crate) mod gaps;
+pub(crate) mod gives_up;
+pub(crate) mod hot_loop;
+pub(crate) mod issued;
 pub(crate) mod late_redeliveries;
-pub mod links_only;
-pub mod lookups;
-pub mod lost;
-pub mod messages;
-pub mod not_advanced;
-pub mod not_redelivered;
-pub mod numbers;
-pub mod offsets;
-pub mod order;
-pub mod outages;
-pub mod outbox_status;
-pub mod overlap;
-pub mod preserved_fields;
-pub mod progress;
+pub(crate) mod links_only;
+pub(crate) mod lookups;
+pub(crate) mod lost;
+pub(crate) mod messages;
+pub(crate) mod not_advanced;
+pub(crate) mod not_redelivered;
+pub(crate) mod numbers;
+pub(crate) mod offsets;
+pub(crate) mod order;
+pub(crate) mod outages;
+pub(crate) mod outbox_status;
+pub(crate) mod overlap;
+pub(crate) mod preserved_fields;
+pub(crate) mod progress;
 pub(crate) mod promises;
-pub mod published;
-pub mod queries;
-pub mod reads;
-pub mod reconciled;
-pub mod recovery;
-pub mod redelivery_counts;
-pub mod redrive_known;
-pub mod required_properties;
+pub(crate) mod published;
+pub(crate) mod queries;
+pub(crate) mod reads;
+pub(crate) mod reconciled;
+pub(crate) mod recovery;
+pub(crate) mod redelivery_counts;
+pub(crate) mod redrive_known;
+pub(crate) mod required_properties;
 mod rule;
 mod runner_stalls;
 pub(crate) mod service_pause;
-pub mod settled;
-pub mod state;
-pub mod statements;
-pub mod sums;
-pub mod survives;
-pub mod takes_over;
+pub(crate) mod settled;
+pub(crate) mod state;
+pub(crate) mod statements;
+pub(crate) mod sums;
+pub(crate) mod survives;
+pub(crate) mod takes_over;
 #[cfg(test)]
 mod tests;
-pub mod unretained;
-pub mod within_limit;
+pub(crate) mod unretained;
+pub(crate) mod within_limit;
 
 pub use bound::Bound;
 pub(crate) use finding::{format_count, format_fault, format_ids, merge_slices, source_label};
@@ -118,7 +118,7 @@ pub enum FindingResult {
 }
 
 /// A pure rule: a history gives the same finding during the run and when it is loaded later.
-pub trait Check {
+pub(crate) trait Check {
     /// The check's name in YAML.
     fn name(&self) -> &'static str;
     /// Applies the check to a history.
@@ -175,7 +175,7 @@ pub enum PinSubject {
 
 impl PinSubject {
     /// Whether `name`, as given to `--pin`, refers to this server or library.
-    pub fn has_name(&self, name: &str) -> bool {
+    pub(crate) fn has_name(&self, name: &str) -> bool {
         self.component_name() == name
     }
 
@@ -187,7 +187,7 @@ impl PinSubject {
     }
 
     /// The client library's name, or `None` for a server.
-    pub fn library(&self) -> Option<&String> {
+    pub(crate) fn library(&self) -> Option<&String> {
         match self {
             Self::Server(_) => None,
             Self::Client(library) | Self::Producer(library) | Self::Worker { library, .. } => {
@@ -199,7 +199,7 @@ impl PinSubject {
 
 impl Pin {
     /// The most specific client pin that applies to a worker process.
-    pub fn for_process<'a>(
+    pub(crate) fn for_process<'a>(
         pins: &'a [Self],
         process: &Process,
         role: Option<Role>,
@@ -367,7 +367,7 @@ impl CheckSpec {
     }
 
     /// The additional evidence that the runner must record for this check.
-    pub fn extra_evidence(&self) -> Option<ExtraEvidence<'_>> {
+    pub(crate) fn extra_evidence(&self) -> Option<ExtraEvidence<'_>> {
         match self {
             Self::Effects(spec) => spec.after.as_deref().map(ExtraEvidence::AuditAfter),
             Self::Answers(_) => Some(ExtraEvidence::Inbox),
@@ -384,7 +384,7 @@ impl CheckSpec {
 
 /// Evidence that the runner records only if a check requires it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ExtraEvidence<'a> {
+pub(crate) enum ExtraEvidence<'a> {
     /// The audit table at the end of the named phase.
     AuditAfter(&'a str),
     /// The database cost of looking up an event, at the end of each phase.

@@ -21,7 +21,7 @@ pub struct NotAdvancedSpec {
     pub of: EventSet,
     /// The id of the active fault.
     #[schemars(regex(pattern = ID_PATTERN))]
-    pub during: String,
+    pub(crate) during: String,
 }
 
 impl Rule for NotAdvancedSpec {

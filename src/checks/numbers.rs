@@ -59,7 +59,7 @@ pub struct NumbersSpec {
 
 impl NumbersSpec {
     /// The bounds that are set, with the names of their metrics.
-    pub fn bounds(&self) -> Vec<(&'static str, Bound)> {
+    pub(crate) fn bounds(&self) -> Vec<(&'static str, Bound)> {
         let bounds = [
             ("deliveries", self.deliveries),
             ("effects", self.effects),
@@ -195,13 +195,13 @@ impl NumbersSpec {
 }
 
 /// The number of deliveries to consumers, as reported by workers or seen by the proxy.
-pub fn total_deliveries(history: &History) -> u64 {
+pub(crate) fn total_deliveries(history: &History) -> u64 {
     history.cached(super::deliveries::count_deliveries).values().sum()
 }
 
 /// The longest durations of a history, by the runner's clock. Each is `None` without a sample.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct LongestDurations {
+pub(crate) struct LongestDurations {
     /// From the first to the last delivery of one event.
     pub retry_ms: Option<u64>,
     /// From publishing a dead letter to its redrive, or to the final reads if it was not redriven.
@@ -210,7 +210,7 @@ pub struct LongestDurations {
     pub ack_latency_ms: Option<u64>,
 }
 
-pub fn longest_durations(history: &History) -> LongestDurations {
+pub(crate) fn longest_durations(history: &History) -> LongestDurations {
     let non_consumers = non_consumer_processes(history);
     let mut timers = EventTimers::default();
     for record in history.records() {

@@ -16,13 +16,13 @@ use crate::names::{EvidenceSource, LogCoordinates};
 #[serde(deny_unknown_fields)]
 pub struct OrderSpec {
     /// The sequence to check.
-    pub by: OrderBy,
+    pub(crate) by: OrderBy,
 }
 
 /// The sequence to compare with the publish order, which is the workload order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum OrderBy {
+pub(crate) enum OrderBy {
     /// Database effects, per consumer group or subscription. An older event that writes after a
     /// newer one with the same key is out of order, even if both already had an effect.
     Effect,

@@ -15,7 +15,7 @@ use crate::names::{CallOutcome, Failpoint, Operation, Role};
 /// The longest interruptions around server outages. Each is `None` if there was no outage, or if
 /// the operation never succeeded afterwards.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct OutageMetrics {
+pub(crate) struct OutageMetrics {
     /// The longest gap between producer acknowledgments while a server was down or not yet ready.
     pub unconfirmed_ms: Option<u64>,
     /// The longest gap between deliveries to consumers in the same period.
@@ -24,7 +24,7 @@ pub struct OutageMetrics {
     pub recovery_ms: Option<u64>,
 }
 
-pub fn outage_metrics(history: &History) -> OutageMetrics {
+pub(crate) fn outage_metrics(history: &History) -> OutageMetrics {
     measure_outages(history, client_successes(history))
 }
 

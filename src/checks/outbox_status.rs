@@ -18,10 +18,10 @@ pub struct OutboxStatusSpec {
     pub of: EventSet,
     /// The expected statuses in order. Consecutive repeats count once.
     #[schemars(length(min = 1))]
-    pub passes: Vec<RowStatus>,
+    pub(crate) passes: Vec<RowStatus>,
     /// The expected number of failed publish attempts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub failures: Option<Bound>,
+    pub(crate) failures: Option<Bound>,
 }
 
 impl Rule for OutboxStatusSpec {

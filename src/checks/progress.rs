@@ -21,7 +21,7 @@ pub struct ProgressSpec {
     pub of: EventSet,
     /// The id of the active fault.
     #[schemars(regex(pattern = ID_PATTERN))]
-    pub during: String,
+    pub(crate) during: String,
     /// The worker whose effects count, if there are several consumer groups or subscriptions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = ID_PATTERN))]

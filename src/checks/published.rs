@@ -25,7 +25,7 @@ type StoredMessages<'a> = FxHashSet<(Option<&'a str>, Position)>;
 
 /// The `published` check, which has no options.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Published;
+pub(crate) struct Published;
 
 impl Rule for Published {
     fn apply(&self, history: &History, scope: &Scope) -> Examination {

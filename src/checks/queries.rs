@@ -19,10 +19,10 @@ use crate::names::{
 use crate::spec::chaos::ChaosSpec;
 
 /// An event id, and a consumer group or subscription that must process the event.
-pub type EventAndDestination = (String, String);
+pub(crate) type EventAndDestination = (String, String);
 
 /// Whether a step of settling succeeded, or `None` if it was never recorded.
-pub fn settle_step_done(history: &History, step: SettleStep) -> Option<bool> {
+pub(crate) fn settle_step_done(history: &History, step: SettleStep) -> Option<bool> {
     settle_step_result(history, step).map(|result| result.is_ok())
 }
 
@@ -37,18 +37,21 @@ pub(crate) fn settle_step_result(history: &History, step: SettleStep) -> Option<
 }
 
 /// Whether the database and the broker were read in full after all workers had stopped.
-pub fn final_reads_done(history: &History) -> bool {
+pub(crate) fn final_reads_done(history: &History) -> bool {
     settle_step_done(history, SettleStep::FinalReads) == Some(true)
 }
 
 /// A topic's messages from all reads, except aborted ones. Even a partial read proves that its
 /// messages existed. A message appears once for each read that saw it.
-pub fn committed_entries(history: &History, topic: TopicRole) -> impl Iterator<Item = &LogEntry> {
+pub(crate) fn committed_entries(
+    history: &History,
+    topic: TopicRole,
+) -> impl Iterator<Item = &LogEntry> {
     entries_including_aborted(history, topic).filter(|entry| !entry.aborted)
 }
 
 /// A topic's messages from all reads, with those that aborted transactions left in the log.
-pub fn entries_including_aborted(
+pub(crate) fn entries_including_aborted(
     history: &History,
     topic: TopicRole,
 ) -> impl Iterator<Item = &LogEntry> {
@@ -73,7 +76,7 @@ fn source_and_dlq_entries(history: &History) -> impl Iterator<Item = &LogEntry> 
 }
 
 /// Whether the broker retains acknowledged messages. Kafka does; Pulsar with retention 0 does not.
-pub fn keeps_acknowledged(history: &History) -> bool {
+pub(crate) fn keeps_acknowledged(history: &History) -> bool {
     let read = source_and_dlq_entries(history).map(|entry| &entry.position);
     let confirmed =
         history.call_results(Operation::Publish).filter_map(|result| result.position.as_ref());
@@ -81,7 +84,7 @@ pub fn keeps_acknowledged(history: &History) -> bool {
 }
 
 /// The position without its Pulsar batch index, because a batch is acknowledged and read whole.
-pub fn without_batch_index(position: &Position) -> Position {
+pub(crate) fn without_batch_index(position: &Position) -> Position {
     let place = match position.place {
         LogCoordinates::Entry { ledger, entry, .. } => {
             LogCoordinates::Entry { ledger, entry, batch: None }
@@ -92,7 +95,7 @@ pub fn without_batch_index(position: &Position) -> Position {
 }
 
 /// Each event's positions in the source topic, from producer acknowledgments and from reads.
-pub fn source_positions(history: &History) -> BTreeMap<String, BTreeSet<Position>> {
+pub(crate) fn source_positions(history: &History) -> BTreeMap<String, BTreeSet<Position>> {
     let confirmed = history.cached(History::published_positions);
     let mut positions_by_event: BTreeMap<String, BTreeSet<Position>> = confirmed
         .iter()
@@ -113,7 +116,7 @@ pub fn source_positions(history: &History) -> BTreeMap<String, BTreeSet<Position
 
 /// Each destination's final committed offset or cursor in the source topic. The error names the
 /// first destination for which none was read.
-pub fn final_cursors<'a>(
+pub(crate) fn final_cursors<'a>(
     history: &'a History,
     destinations: &'a BTreeSet<String>,
 ) -> Result<BTreeMap<&'a str, &'a Cursor>, String> {
@@ -133,7 +136,7 @@ pub(crate) fn source_cursors<'a>(
 }
 
 /// The messages on the retry topic that are unacknowledged at the end, each with its destination.
-pub fn retry_topic_backlog(history: &History) -> Vec<(&LogEntry, &str)> {
+pub(crate) fn retry_topic_backlog(history: &History) -> Vec<(&LogEntry, &str)> {
     let log = history.log_entries(TopicRole::Retry, ReadKind::Final).unwrap_or_default();
     let mut backlog = Vec::new();
     for event in history.global_events() {
@@ -149,7 +152,7 @@ pub fn retry_topic_backlog(history: &History) -> Vec<(&LogEntry, &str)> {
 
 /// Whether an event is known to have been published.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PublishStatus {
+pub(crate) enum PublishStatus {
     /// The broker acknowledged it to the producer.
     Confirmed,
     /// There was no acknowledgment, but the broker has the event, it had an effect, or an
@@ -162,7 +165,7 @@ pub enum PublishStatus {
 }
 
 /// The publish status of every planned event.
-pub fn publish_status_by_event(history: &History) -> BTreeMap<String, PublishStatus> {
+pub(crate) fn publish_status_by_event(history: &History) -> BTreeMap<String, PublishStatus> {
     let mut confirmed: FxHashSet<&str> = FxHashSet::default();
     let mut always_refused: BTreeMap<&str, bool> = BTreeMap::new();
     for result in history.call_results(Operation::Publish) {
@@ -209,7 +212,7 @@ pub(super) fn unsent_events(history: &History, scope: &Scope) -> BTreeSet<String
 }
 
 /// The events that are known to have been published, by key and in workload order.
-pub fn published_by_key(history: &History) -> BTreeMap<&str, Vec<&PlannedEvent>> {
+pub(crate) fn published_by_key(history: &History) -> BTreeMap<&str, Vec<&PlannedEvent>> {
     let statuses = history.cached(publish_status_by_event);
     let mut events_by_key: BTreeMap<&str, Vec<&PlannedEvent>> = BTreeMap::new();
     for planned in history.planned_events() {
@@ -221,7 +224,7 @@ pub fn published_by_key(history: &History) -> BTreeMap<&str, Vec<&PlannedEvent>>
 }
 
 /// By event, the transactions in which an application committed its business change.
-pub fn application_commits(history: &History) -> BTreeMap<&str, BTreeSet<i64>> {
+pub(crate) fn application_commits(history: &History) -> BTreeMap<&str, BTreeSet<i64>> {
     let mut transactions: BTreeMap<&str, BTreeSet<i64>> = BTreeMap::new();
     for event in history.events() {
         if let Event::Ordered { event, transaction } = event {
@@ -233,13 +236,13 @@ pub fn application_commits(history: &History) -> BTreeMap<&str, BTreeSet<i64>> {
 
 /// A status of an outbox row, and the transaction that committed it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct OutboxTransition {
+pub(crate) struct OutboxTransition {
     pub status: RowStatus,
-    pub transaction: i64,
+    pub(crate) transaction: i64,
 }
 
 /// By event, the statuses of its outbox row in commit order.
-pub fn outbox_transitions(history: &History) -> BTreeMap<&str, Vec<OutboxTransition>> {
+pub(crate) fn outbox_transitions(history: &History) -> BTreeMap<&str, Vec<OutboxTransition>> {
     let mut transitions: BTreeMap<&str, Vec<OutboxTransition>> = BTreeMap::new();
     for event in history.events() {
         if let Event::OutboxRow { event, status, transaction, .. } = event {
@@ -255,7 +258,7 @@ pub fn outbox_transitions(history: &History) -> BTreeMap<&str, Vec<OutboxTransit
 pub struct AuditedChanges {
     /// The number of effects. An update or delete of an effect by another transaction counts too,
     /// because a handler that overwrites its effect is not idempotent.
-    pub made: u64,
+    pub(crate) made: u64,
     /// The effect rows that still exist. A service's update or delete of an older row counts as 1.
     pub standing: u64,
     /// The transactions that inserted an effect row.
@@ -263,7 +266,7 @@ pub struct AuditedChanges {
     /// Whether a row was inserted or updated, in which case a delete undoes that effect.
     has_written: bool,
     /// The processes that made the changes, by the `application_name` of their connections.
-    pub applications: BTreeSet<String>,
+    pub(crate) applications: BTreeSet<String>,
 }
 
 impl AuditedChanges {
@@ -319,7 +322,7 @@ pub(super) fn writers_of(history: &History, event: &str) -> BTreeSet<String> {
 }
 
 /// The database changes at the end of a phase, or `None` if the audit table was not read then.
-pub fn audited_changes_after(
+pub(crate) fn audited_changes_after(
     history: &History,
     phase: &str,
 ) -> Option<BTreeMap<EventAndDestination, AuditedChanges>> {
@@ -362,23 +365,23 @@ fn summarize_audit_rows(
 
 /// The columns of an audited effect row that describe its amount.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-pub struct EffectAmount {
+pub(crate) struct EffectAmount {
     /// The id of the effect row, which stays the same when the row changes.
     pub id: i64,
     /// The event's key.
-    pub entity: String,
-    pub amount: i64,
+    pub(crate) entity: String,
+    pub(crate) amount: i64,
 }
 
 impl EffectAmount {
     /// `None` if the effect has no amount, for example because it was aggregated with others.
-    pub fn from_audit_row(row: &AuditRow) -> Option<Self> {
+    pub(crate) fn from_audit_row(row: &AuditRow) -> Option<Self> {
         serde_json::from_str(&row.values).ok()
     }
 }
 
 /// The events that business logic rejected, each with the rejecting destination.
-pub fn rejections(history: &History) -> BTreeSet<EventAndDestination> {
+pub(crate) fn rejections(history: &History) -> BTreeSet<EventAndDestination> {
     let rows = history.events().filter_map(|event| match event {
         Event::RejectionRow { event, destination, .. } => {
             Some((event.clone(), destination.clone()))
@@ -390,13 +393,13 @@ pub fn rejections(history: &History) -> BTreeSet<EventAndDestination> {
 
 /// Whether a process is a consumer, which is assumed if its role was not recorded. A redriver is
 /// not one: the dead letters that it receives are not deliveries to the event's handler.
-pub fn is_consumer(history: &History, process: &Process) -> bool {
+pub(crate) fn is_consumer(history: &History, process: &Process) -> bool {
     role_of(history, process).is_none_or(|role| role == Role::Consumer)
 }
 
 /// The database lock waits, as (waiter, blocker), that were seen while the event was held. Both
 /// processes must have received the event by then, or the wait is about something else.
-pub fn lock_waits<'a>(history: &'a History, event: &str) -> Vec<(&'a Process, &'a Process)> {
+pub(crate) fn lock_waits<'a>(history: &'a History, event: &str) -> Vec<(&'a Process, &'a Process)> {
     let mut receivers = BTreeSet::new();
     let mut blocked = Vec::new();
     for record in history.records_for_event(event) {
@@ -418,14 +421,14 @@ pub fn lock_waits<'a>(history: &'a History, event: &str) -> Vec<(&'a Process, &'
 }
 
 /// Whether the runner started any worker in this role.
-pub fn has_worker_with_role(history: &History, role: Role) -> bool {
+pub(crate) fn has_worker_with_role(history: &History, role: Role) -> bool {
     let mut events = history.global_events();
     events
         .any(|event| matches!(event, Event::WorkerStarted { role: actual, .. } if *actual == role))
 }
 
 /// The role in which the runner started a process.
-pub fn role_of(history: &History, process: &Process) -> Option<Role> {
+pub(crate) fn role_of(history: &History, process: &Process) -> Option<Role> {
     history.cached(roles_by_process).get(process).copied()
 }
 
@@ -439,9 +442,9 @@ fn roles_by_process(history: &History) -> BTreeMap<Process, Role> {
 
 /// A delivery of an event to a consumer's handler, as the worker reported it.
 #[derive(Debug, Clone, Copy)]
-pub struct ReportedDelivery<'a> {
+pub(crate) struct ReportedDelivery<'a> {
     /// The sequence number of its record.
-    pub seq: u64,
+    pub(crate) seq: u64,
     /// When the runner received the report, in microseconds since the run started.
     pub at_us: u64,
     /// The worker's report from the `received` failpoint.
@@ -449,7 +452,7 @@ pub struct ReportedDelivery<'a> {
 }
 
 /// By event, the deliveries that consumers reported, in order.
-pub fn reported_deliveries(history: &History) -> BTreeMap<&str, Vec<ReportedDelivery<'_>>> {
+pub(crate) fn reported_deliveries(history: &History) -> BTreeMap<&str, Vec<ReportedDelivery<'_>>> {
     let non_consumers = non_consumer_processes(history);
     let mut deliveries: BTreeMap<&str, Vec<ReportedDelivery<'_>>> = BTreeMap::new();
     for record in history.records() {
@@ -465,7 +468,7 @@ pub fn reported_deliveries(history: &History) -> BTreeMap<&str, Vec<ReportedDeli
 }
 
 /// The processes that the runner started in a role other than consumer.
-pub fn non_consumer_processes(history: &History) -> BTreeSet<&Process> {
+pub(crate) fn non_consumer_processes(history: &History) -> BTreeSet<&Process> {
     let processes = history.global_events().filter_map(|event| match event {
         Event::WorkerStarted { process, role, .. } if *role != Role::Consumer => Some(process),
         _ => None,

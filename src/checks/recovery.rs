@@ -23,7 +23,7 @@ use crate::spec::duration::DurationSpec;
 #[serde(deny_unknown_fields)]
 pub struct RecoverySpec {
     /// The longest acceptable recovery time.
-    pub within: DurationSpec,
+    pub(crate) within: DurationSpec,
 }
 
 /// How one group or subscription recovered from one fault. Sampling gives only bounds.

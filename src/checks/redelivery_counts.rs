@@ -18,11 +18,11 @@ pub struct RedeliveryCountsSpec {
     pub of: EventSet,
     /// The expected redelivery count at each delivery of an event, in order, across all processes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub sequence: Option<Vec<u32>>,
+    pub(crate) sequence: Option<Vec<u32>>,
     /// The expected number of resets per event. A reset is a redelivery whose count is no higher
     /// than the previous one. A redriven or republished copy also resets the count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub resets: Option<Bound>,
+    pub(crate) resets: Option<Bound>,
 }
 
 impl Rule for RedeliveryCountsSpec {

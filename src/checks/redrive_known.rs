@@ -31,10 +31,10 @@ pub struct RedriveKnownSpec {
 pub struct Growth {
     /// The number of dead letters in the canary batch, which has no rate limit.
     #[schemars(range(min = 1, max = 100_000))]
-    pub pilot: u32,
+    pub(crate) pilot: u32,
     /// The maximum average number of dead letters recorded per second after the canary batch.
     #[schemars(range(min = 1, max = 100_000))]
-    pub at_most_per_s: u32,
+    pub(crate) at_most_per_s: u32,
 }
 
 impl Rule for RedriveKnownSpec {

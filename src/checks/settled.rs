@@ -12,7 +12,7 @@ use crate::names::{EvidenceSource, TopicRole};
 
 /// The `settled` check, which has no options.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Settled;
+pub(crate) struct Settled;
 
 impl Rule for Settled {
     fn apply(&self, history: &History, scope: &Scope) -> Examination {

@@ -23,7 +23,7 @@ use crate::names::{EvidenceSource, ID_PATTERN, Position, Properties, TopicRole};
 pub struct SurvivesSpec {
     /// The id of the fault to compare across.
     #[schemars(regex(pattern = ID_PATTERN))]
-    pub during: String,
+    pub(crate) during: String,
 }
 
 impl Rule for SurvivesSpec {

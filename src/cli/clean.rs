@@ -6,7 +6,7 @@ use crate::containers::cleanup::{CleanupScope, remove_dead_runs};
 use crate::containers::engine::DockerEngine;
 
 /// Cleans up, prints what was removed and returns the exit code. Active runs are left alone.
-pub async fn clean(scope: CleanupScope) -> u8 {
+pub(crate) async fn clean(scope: CleanupScope) -> u8 {
     let cleanup = match DockerEngine::connect().await {
         Ok(engine) => remove_dead_runs(&engine, scope).await,
         Err(error) => Err(error),

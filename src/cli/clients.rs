@@ -12,13 +12,13 @@ use crate::suite::Problem;
 use crate::suite::manifest::WorkerManifest;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct ClientList {
+pub(crate) struct ClientList {
     pub clients: Vec<ClientEntry>,
 }
 
 /// A client library on one broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct ClientEntry {
+pub(crate) struct ClientEntry {
     /// The library's name in filters, client sets and `--pin`.
     pub client: String,
     pub broker: BrokerKind,
@@ -32,7 +32,7 @@ pub struct ClientEntry {
 }
 
 /// The clients of all workers in a directory, sorted by broker and name.
-pub fn clients(workers: &Path) -> Result<ClientList, Vec<Problem>> {
+pub(crate) fn clients(workers: &Path) -> Result<ClientList, Vec<Problem>> {
     let manifests = worker_dirs::manifests(workers, "--workers")?;
     let defaults = manifests.iter().filter(|(manifest, _)| manifest.is_usual);
     let mut clients: Vec<ClientEntry> =
@@ -54,7 +54,7 @@ fn entries(manifest: &WorkerManifest) -> impl Iterator<Item = ClientEntry> {
 }
 
 impl ClientList {
-    pub fn render(&self, format: Format) -> serde_json::Result<String> {
+    pub(crate) fn render(&self, format: Format) -> serde_json::Result<String> {
         if format == Format::Json {
             return serde_json::to_string_pretty(self);
         }

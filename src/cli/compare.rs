@@ -16,7 +16,7 @@ use crate::verdict::CellReport;
 use crate::verdict::client_behaviour::ClientBehaviour;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Format {
+pub(crate) enum Format {
     Text,
     Markdown,
     Json,
@@ -24,13 +24,13 @@ pub enum Format {
 
 impl Format {
     /// Plain text on a terminal, and Markdown otherwise.
-    pub fn for_stdout() -> Self {
+    pub(crate) fn for_stdout() -> Self {
         if std::io::stdout().is_terminal() { Self::Text } else { Self::Markdown }
     }
 }
 
 /// Prints the comparison of the runs in `dirs`, and returns the exit code.
-pub fn compare(dirs: &[PathBuf], format: Format) -> u8 {
+pub(crate) fn compare(dirs: &[PathBuf], format: Format) -> u8 {
     let mut rows = Vec::new();
     let mut code = exit::OK;
     let mut seen = BTreeSet::new();

@@ -2,7 +2,7 @@
 
 use clap_complete::Shell;
 
-pub fn completions(shell: Shell) -> String {
+pub(crate) fn completions(shell: Shell) -> String {
     let mut definition = super::command::definition();
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut definition, "ackproof", &mut script);

@@ -17,7 +17,7 @@ use crate::reports::json;
 use crate::verdict::RunReport;
 
 #[derive(Debug, Args)]
-pub struct Arguments {
+pub(crate) struct Arguments {
     /// The earlier run: its `report.json`, or its output directory.
     old: PathBuf,
     /// The later run.
@@ -39,7 +39,7 @@ pub struct Arguments {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Format {
+pub(crate) enum Format {
     /// Only the cells that changed.
     Text,
     /// A table of all cells.
@@ -51,7 +51,7 @@ pub enum Format {
 }
 
 /// Prints how the later run differs from the earlier one, and returns the exit code.
-pub fn diff(arguments: &Arguments) -> u8 {
+pub(crate) fn diff(arguments: &Arguments) -> u8 {
     let (old, new) = match (ComparedRun::read(&arguments.old), ComparedRun::read(&arguments.new)) {
         (Ok(old), Ok(new)) => (old, new),
         (old, new) => {
@@ -104,7 +104,7 @@ fn check_metric_names(budgets: &[Budget], reports: &[&Report]) -> Result<(), Str
 impl BaselineReport {
     /// Prints how a run differs from the baseline, and returns the worse of the run's exit code
     /// and the comparison's. Cells that the run did not select do not count as missing.
-    pub fn compare(&self, report: &RunReport, code: u8) -> u8 {
+    pub(crate) fn compare(&self, report: &RunReport, code: u8) -> u8 {
         self.compare_planned(report, None, code)
     }
 

@@ -24,7 +24,7 @@ use crate::workers::build::probe_toolchain;
 use crate::workers::cache;
 
 /// Prints one line for each check, and returns the exit code.
-pub async fn doctor(workers: &Path) -> u8 {
+pub(crate) async fn doctor(workers: &Path) -> u8 {
     let mut lines = Vec::new();
     let mut warnings = Vec::new();
     let mut code = exit::OK;

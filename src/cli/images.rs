@@ -55,7 +55,7 @@ pub(super) async fn run(
 }
 
 /// Finds, pulls or builds each image that the plan needs. Without Docker, it only lists them.
-pub async fn resolve_all(plan: &Plan, choice: ImageChoice) -> u8 {
+pub(crate) async fn resolve_all(plan: &Plan, choice: ImageChoice) -> u8 {
     let engine = match DockerEngine::connect().await {
         Ok(engine) => engine,
         Err(error) => {
@@ -91,7 +91,7 @@ pub async fn resolve_all(plan: &Plan, choice: ImageChoice) -> u8 {
 }
 
 /// Writes the hashes of the plan's images and workers to the `pins.lock` at `path`.
-pub async fn write_lock(runnable: &RunnablePlan, choice: ImageChoice, path: &Path) -> u8 {
+pub(crate) async fn write_lock(runnable: &RunnablePlan, choice: ImageChoice, path: &Path) -> u8 {
     match update_lock_file(runnable, choice, path).await {
         Ok(summary) => output::print_result(&summary, exit::OK),
         Err(error) => output::fail(exit::INCONCLUSIVE, error),
@@ -113,7 +113,7 @@ async fn update_lock_file(
 }
 
 /// Starts the plan's shared servers in parallel, prints their startup times and removes them.
-pub async fn boot(plan: &Plan, choice: ImageChoice) -> u8 {
+pub(crate) async fn boot(plan: &Plan, choice: ImageChoice) -> u8 {
     let settings = match ServerSettings::from_environment() {
         Ok(settings) => settings,
         Err(problems) => return output::report_invalid_variables(&problems),

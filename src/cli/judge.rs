@@ -17,7 +17,7 @@ use crate::saved::parts::SavedRun;
 const BACKUP_FILE: &str = "report.json.former";
 
 /// Judges the run in `dir`, prints whether `report.json` changed and returns the exit code.
-pub fn judge(dir: &Path) -> u8 {
+pub(crate) fn judge(dir: &Path) -> u8 {
     let (_lock, previous, rejudged) = match load(dir) {
         Ok(loaded) => loaded,
         Err(error) => return output::fail(exit::USAGE, format!("cannot judge: {error}")),

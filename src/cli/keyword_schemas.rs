@@ -9,14 +9,14 @@ use crate::names::{CallOutcome, Cause, EvidenceSource, Operation, Outcome};
 /// Keys and values of `report.json`.
 #[derive(Debug, JsonSchema)]
 #[schemars(rename = "ReportWords")]
-pub struct ReportKeywords {
+pub(crate) struct ReportKeywords {
     /// The result of each planned cell.
     pub cells: Vec<Cell>,
 }
 
 /// One cell: a scenario with the versions that it was run on.
 #[derive(Debug, JsonSchema)]
-pub struct Cell {
+pub(crate) struct Cell {
     /// The cell's outcome. Values are listed from worst to best.
     pub outcome: Outcome,
     /// Why it is inconclusive.
@@ -28,7 +28,7 @@ pub struct Cell {
 
 /// The result of one check.
 #[derive(Debug, JsonSchema)]
-pub struct Finding {
+pub(crate) struct Finding {
     /// The name of a scenario check, or of a check that always runs.
     pub check: AlwaysOn,
     /// The result of the check.
@@ -42,14 +42,14 @@ pub struct Finding {
 /// Keys and values of the worker protocol.
 #[derive(Debug, JsonSchema)]
 #[schemars(rename = "ProtocolWords")]
-pub struct ProtocolKeywords {
+pub(crate) struct ProtocolKeywords {
     /// The self-reported result of one client or database call by a worker.
     pub result: CallResult,
 }
 
 /// A result reported by a worker.
 #[derive(Debug, JsonSchema)]
-pub struct CallResult {
+pub(crate) struct CallResult {
     /// The operation that the worker called.
     pub operation: Operation,
     /// The result of the call.
@@ -59,15 +59,15 @@ pub struct CallResult {
 /// The glossary.
 #[derive(Debug, JsonSchema)]
 #[schemars(rename = "Texts")]
-pub struct Glossary {
+pub(crate) struct Glossary {
     /// A glossary term used in the manual, plans and reports.
-    pub term: Term,
+    pub(crate) term: Term,
 }
 
 /// Terms used in the manual, plans and reports.
 #[derive(Debug, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Term {
+pub(crate) enum Term {
     /// The `kind: suite` files in a directory, with their pins and profiles.
     Suite,
     /// One test in a suite: topology, workload, workers, phases, faults and checks.

@@ -23,7 +23,7 @@ use crate::suite::{self, LoadedFiles, Problem, descriptions, scenario_id};
 
 /// Options of `ackproof list`.
 #[derive(Debug, Args)]
-pub struct Arguments {
+pub(crate) struct Arguments {
     /// Load suites from these files or directories. Defaults to ./suites, then ./pins.yaml, then
     /// the built-in suites, and adds ./deviations.yaml. Pins and deviations without any suite apply
     /// to the built-in suites.
@@ -48,7 +48,7 @@ pub struct Arguments {
 }
 
 /// Prints the list and returns the exit code.
-pub fn run(arguments: &Arguments) -> u8 {
+pub(crate) fn run(arguments: &Arguments) -> u8 {
     match render_list(arguments) {
         Ok(text) => output::print_json("list", text),
         Err(problems) => output::report_problems(&problems),
@@ -67,17 +67,17 @@ fn render_list(arguments: &Arguments) -> Result<serde_json::Result<String>, Vec<
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct ScenarioList {
+pub(crate) struct ScenarioList {
     pub scenarios: Vec<ScenarioEntry>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct ScenarioEntry {
+pub(crate) struct ScenarioEntry {
     /// `property/scenario`.
     pub id: String,
-    pub title: String,
+    pub(crate) title: String,
     pub brokers: Vec<BrokerKind>,
-    pub level: Level,
+    pub(crate) level: Level,
     pub clauses: Vec<String>,
     pub hazard: bool,
     pub controls: Vec<String>,
@@ -85,26 +85,26 @@ pub struct ScenarioEntry {
 
 /// Every clause of the delivery contract, with the scenarios that cover it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct ContractCoverage {
+pub(crate) struct ContractCoverage {
     pub clauses: Vec<ClauseCoverage>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct ClauseCoverage {
-    pub clause: String,
+pub(crate) struct ClauseCoverage {
+    pub(crate) clause: String,
     /// The clause's requirement, in one sentence.
-    pub says: String,
+    pub(crate) says: String,
     pub scenarios: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Format {
+pub(crate) enum Format {
     Table,
     Json,
 }
 
 /// The scenarios under `paths`, or only those of a profile.
-pub fn list<P: AsRef<Path>>(
+pub(crate) fn list<P: AsRef<Path>>(
     paths: &[P],
     profile: Option<&str>,
 ) -> Result<ScenarioList, Vec<Problem>> {
@@ -132,7 +132,7 @@ fn list_validated(
 
 impl ScenarioList {
     /// Groups the scenarios by clause, in the contract's order.
-    pub fn contract(&self) -> ContractCoverage {
+    pub(crate) fn contract(&self) -> ContractCoverage {
         let coverage = |clause: &&str| ClauseCoverage {
             clause: (*clause).to_owned(),
             says: requirement(clause).to_owned(),
@@ -146,7 +146,7 @@ impl ScenarioList {
         ContractCoverage { clauses: CLAUSES.iter().map(coverage).collect() }
     }
 
-    pub fn render(&self, format: Format) -> serde_json::Result<String> {
+    pub(crate) fn render(&self, format: Format) -> serde_json::Result<String> {
         if format == Format::Json {
             return serde_json::to_string_pretty(self);
         }
@@ -162,7 +162,7 @@ impl ScenarioList {
 }
 
 impl ContractCoverage {
-    pub fn render(&self, format: Format) -> serde_json::Result<String> {
+    pub(crate) fn render(&self, format: Format) -> serde_json::Result<String> {
         if format == Format::Json {
             return serde_json::to_string_pretty(self);
         }

@@ -22,7 +22,7 @@ use crate::verdict::REVISION;
 const STAGING: &str = ".ackproof-copy";
 
 /// Merges the parts and writes their evidence and the reports into `out`.
-pub fn merge(dirs: &[PathBuf], out: &Path) -> u8 {
+pub(crate) fn merge(dirs: &[PathBuf], out: &Path) -> u8 {
     if let Err(error) = output_dir::refuse_conformance_report(out) {
         return output::fail(exit::USAGE, format!("cannot merge: {error}"));
     }

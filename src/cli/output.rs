@@ -8,7 +8,7 @@ use std::path::Path;
 use super::exit;
 use crate::drivers::Error;
 use crate::drivers::pipeline::{FinishedRun, progress};
-pub use crate::drivers::stderr::message;
+pub(crate) use crate::drivers::stderr::message;
 use crate::reports::RunDetails;
 use crate::reports::ci_log::{Syntax, escape_commands};
 use crate::reports::console::{self, Style};
@@ -16,7 +16,7 @@ use crate::suite::Problem;
 use crate::verdict::RunReport;
 
 /// Prints a result. Returns `code`, made at least inconclusive if the write fails.
-pub fn print_result(text: &str, code: u8) -> u8 {
+pub(crate) fn print_result(text: &str, code: u8) -> u8 {
     print_as(Syntax::Text, text, code)
 }
 
@@ -30,7 +30,7 @@ pub(super) fn print_as(syntax: Syntax, text: &str, code: u8) -> u8 {
 }
 
 /// Prints a JSON document, or its serialisation error. `name` identifies it in that error.
-pub fn print_json(name: &str, json: serde_json::Result<String>) -> u8 {
+pub(crate) fn print_json(name: &str, json: serde_json::Result<String>) -> u8 {
     match json {
         Ok(text) => print_as(Syntax::Json, &text, exit::OK),
         Err(error) => {
@@ -48,7 +48,7 @@ pub(super) fn print_comparison(syntax: Syntax, rendered: io::Result<String>, cod
 }
 
 /// Prints the summary of a run whose reports are in `dir`, and returns the run's exit code.
-pub fn print_run_summary(report: &RunReport, dir: &Path) -> u8 {
+pub(crate) fn print_run_summary(report: &RunReport, dir: &Path) -> u8 {
     let text = console::render(report, dir, Style::for_stream(&io::stdout()));
     print_result(&text, run_exit_code(report))
 }
@@ -70,7 +70,7 @@ pub(super) fn run_exit_code(report: &RunReport) -> u8 {
 }
 
 /// Reports a failed write to standard output. A closed pipe, as under `| head`, is not a failure.
-pub fn check_write(written: io::Result<()>, code: u8) -> u8 {
+pub(crate) fn check_write(written: io::Result<()>, code: u8) -> u8 {
     match written {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
             let text = format!("the result cannot be written to standard output: {error}");
@@ -97,12 +97,12 @@ pub(super) fn report_error(error: Error) -> u8 {
 }
 
 /// Prints the problems of suites, manifests or a selection, and returns their exit code.
-pub fn report_problems(problems: &[Problem]) -> u8 {
+pub(crate) fn report_problems(problems: &[Problem]) -> u8 {
     report_error(Error::Problems(problems.to_vec()))
 }
 
 /// Prints the problems of environment variables, and returns their exit code.
-pub fn report_invalid_variables(problems: &[String]) -> u8 {
+pub(crate) fn report_invalid_variables(problems: &[String]) -> u8 {
     report_error(Error::Environment(problems.to_vec()))
 }
 

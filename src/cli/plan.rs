@@ -36,7 +36,7 @@ pub fn plan<P: AsRef<Path>>(paths: &[P], mut request: Request) -> Result<Plan, V
 }
 
 /// The plan as JSON. The same plan gives the same bytes.
-pub fn json(plan: &Plan) -> serde_json::Result<String> {
+pub(crate) fn json(plan: &Plan) -> serde_json::Result<String> {
     Ok(serde_json::to_string_pretty(plan)? + "\n")
 }
 

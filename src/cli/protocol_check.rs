@@ -39,17 +39,17 @@ const DEVIATION_FILES: [(&str, (&str, &str)); 1] =
     [("kafkajs", ("kafkajs.yaml", "fixtures/conformance/kafkajs.yaml"))];
 
 #[derive(Debug)]
-pub struct WorkerUnderTest {
+pub(crate) struct WorkerUnderTest {
     /// The worker's directory.
     pub worker: PathBuf,
     /// The directory of another worker to publish with.
     pub producer: Option<PathBuf>,
     /// The directory for evidence and reports.
-    pub out: PathBuf,
+    pub(crate) out: PathBuf,
 }
 
 /// Probes the worker, and runs the scenarios if every probe passed. Returns the exit code.
-pub async fn check_worker(target: &WorkerUnderTest) -> u8 {
+pub(crate) async fn check_worker(target: &WorkerUnderTest) -> u8 {
     let mut manifests = match worker_dirs::manifests(&target.worker, "--worker") {
         Ok(manifests) => manifests,
         Err(problems) => return output::report_problems(&problems),

@@ -11,7 +11,7 @@ use crate::user_file::{self, FileKind};
 
 /// Redacts, from now on, the patterns in the file that `ACKPROOF_HIDE` names. After an error the
 /// caller must stop, or it could write the secrets that these patterns cover.
-pub fn load_redaction_patterns() -> Result<(), Vec<String>> {
+pub(crate) fn load_redaction_patterns() -> Result<(), Vec<String>> {
     let Some(file) = std::env::var_os(REDACTION_VARIABLE).filter(|file| !file.is_empty()) else {
         return Ok(());
     };

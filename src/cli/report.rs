@@ -23,7 +23,7 @@ use crate::user_file::{self, FileKind};
 use crate::verdict::RunReport;
 
 #[derive(Debug, Subcommand)]
-pub enum ReportCommand {
+pub(crate) enum ReportCommand {
     /// Write `conformance.yaml`, a verifiable statement of an implementation's results, and
     /// `conformance.html` for its readers.
     Conformance {
@@ -52,7 +52,7 @@ pub enum ReportCommand {
 }
 
 /// Runs the subcommand and returns the exit code.
-pub fn report(command: &ReportCommand) -> u8 {
+pub(crate) fn report(command: &ReportCommand) -> u8 {
     let result = match command {
         ReportCommand::Conformance { dir, implementation } => {
             write_conformance(dir, implementation)

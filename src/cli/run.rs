@@ -13,18 +13,18 @@ use crate::saved;
 
 /// The suites to run, and how to run them.
 #[derive(Debug)]
-pub struct RunRequest {
+pub(crate) struct RunRequest {
     pub paths: Vec<PathBuf>,
     pub workers: PathBuf,
-    pub request: Request,
+    pub(crate) request: Request,
     /// How the plan runs.
-    pub manner: RunOptions,
+    pub(crate) manner: RunOptions,
     /// The command line that the reports give for repeating the run.
     pub command: Vec<String>,
 }
 
 /// Plans and runs suites, prints the results and returns the exit code.
-pub async fn run(run_request: RunRequest) -> u8 {
+pub(crate) async fn run(run_request: RunRequest) -> u8 {
     let RunRequest { paths, workers, request, manner: options, command } = run_request;
     match planning::plan_files(&paths, &workers, request) {
         Ok(runnable) => run_if_comparable(&options, command, &runnable)

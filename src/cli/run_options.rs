@@ -12,7 +12,7 @@ use crate::env::run_lock::Keep;
 
 /// The options that `run` and `rerun` share.
 #[derive(Debug, Args)]
-pub struct RunArguments {
+pub(crate) struct RunArguments {
     #[command(flatten)]
     execution: ExecutionArguments,
     /// Stop starting units after the first failed cell. Unfinished cells are inconclusive.
@@ -25,7 +25,7 @@ pub struct RunArguments {
 
 /// The options that do not depend on the outcomes of cells.
 #[derive(Debug, Clone, Args)]
-pub struct ExecutionArguments {
+pub(crate) struct ExecutionArguments {
     /// Choose the source of server images.
     #[arg(long, value_enum, default_value = "auto")]
     #[arg(env = IMAGES_VARIABLE, hide_env_values = true)]
@@ -59,7 +59,7 @@ pub(super) fn is_verbose(matches: &ArgMatches) -> bool {
 
 impl RunArguments {
     /// The options of a run that writes to `out`.
-    pub fn into_run_options(self, out: PathBuf) -> RunOptions {
+    pub(crate) fn into_run_options(self, out: PathBuf) -> RunOptions {
         RunOptions {
             on_failure: if self.fail_fast { OnFailure::StartNoMore } else { OnFailure::GoOn },
             known: if self.strict { KnownDeviations::Failure } else { KnownDeviations::Tolerated },
@@ -70,7 +70,7 @@ impl RunArguments {
 
 impl ExecutionArguments {
     /// The options of a run that writes to `out`.
-    pub fn into_run_options(self, out: PathBuf) -> RunOptions {
+    pub(crate) fn into_run_options(self, out: PathBuf) -> RunOptions {
         RunOptions {
             images: self.images,
             keep: if self.keep { Keep::Everything } else { Keep::Nothing },

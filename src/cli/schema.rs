@@ -76,6 +76,6 @@ impl Document {
 }
 
 /// The schema as it is printed and published.
-pub fn text(kind: FileKind) -> String {
+pub(crate) fn text(kind: FileKind) -> String {
     format!("{:#}\n", schema::schema(kind))
 }

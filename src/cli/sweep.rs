@@ -19,7 +19,7 @@ const DEFAULT_WORKER: &str = "fixtures/workers/rust";
 
 /// Options of `ackproof sweep`.
 #[derive(Debug, Args)]
-pub struct SweepArguments {
+pub(crate) struct SweepArguments {
     /// Use this broker.
     #[arg(long, value_enum, default_value = "kafka")]
     broker: Broker,

@@ -55,7 +55,7 @@ static MAY_PROMPT: AtomicBool = AtomicBool::new(true);
 
 /// Options of `ackproof try`.
 #[derive(Debug, Args)]
-pub struct TryArguments {
+pub(crate) struct TryArguments {
     /// Use this broker: kafka or pulsar.
     #[arg(long, value_name = "BROKER")]
     pub broker: Option<String>,
@@ -85,10 +85,10 @@ pub struct TryArguments {
     /// Choose the source of server images.
     #[arg(long, value_enum, default_value = "auto")]
     #[arg(env = IMAGES_VARIABLE, hide_env_values = true)]
-    pub images: ImageChoice,
+    pub(crate) images: ImageChoice,
     /// Print only the result, without progress.
     #[arg(long)]
-    pub quiet: bool,
+    pub(crate) quiet: bool,
     /// Start the consumer with this command, in the current directory.
     #[arg(last = true, value_name = "COMMAND")]
     pub command: Vec<String>,
@@ -149,7 +149,7 @@ impl TryArguments {
 }
 
 /// Crash-tests a service, prints the results and returns the exit code.
-pub async fn run(arguments: &TryArguments) -> u8 {
+pub(crate) async fn run(arguments: &TryArguments) -> u8 {
     run_with(arguments, &ServiceOptions::default(), &LoopArguments::default(), None)
         .await
         .unwrap_or_else(output::report_error)

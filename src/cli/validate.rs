@@ -21,7 +21,7 @@ use crate::suite::{self, LoadedFiles, Problem};
 
 /// Options of `ackproof validate`.
 #[derive(Debug, Args)]
-pub struct Arguments {
+pub(crate) struct Arguments {
     /// Check these files or directories. Defaults to ./suites, then ./pins.yaml, and to
     /// ./deviations.yaml and the service file ./ackproof.yaml.
     paths: Vec<PathBuf>,
@@ -65,7 +65,7 @@ pub enum MessageFormat {
 
 impl Arguments {
     /// The worker that `--worker` selects for the protocol check.
-    pub fn worker_under_test(&self) -> Option<WorkerUnderTest> {
+    pub(crate) fn worker_under_test(&self) -> Option<WorkerUnderTest> {
         let worker = self.worker.clone()?;
         Some(WorkerUnderTest { worker, producer: self.producer.clone(), out: self.out.clone() })
     }
@@ -81,7 +81,7 @@ pub struct Validation {
 }
 
 /// Validates the files, prints the problems and returns the exit code.
-pub fn run(arguments: &Arguments, ci: CiSystem) -> u8 {
+pub(crate) fn run(arguments: &Arguments, ci: CiSystem) -> u8 {
     if arguments.rules {
         return output::print_result(&rules(), exit::OK);
     }
@@ -130,13 +130,13 @@ fn is_reminder(warning: &Problem) -> bool {
 
 /// The CI system, which decides the default message formats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CiSystem {
+pub(crate) enum CiSystem {
     GithubActions,
     Other,
 }
 
 impl CiSystem {
-    pub fn detect() -> Self {
+    pub(crate) fn detect() -> Self {
         let is_github = std::env::var("GITHUB_ACTIONS").is_ok_and(|value| value == "true");
         if is_github { Self::GithubActions } else { Self::Other }
     }

@@ -27,7 +27,7 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Judges the evidence again, and compares the result with the report or directory at `path`, and
 /// with a root hash that the user stored separately. Returns the exit code.
-pub fn verify(path: &Path, expected_hash: Option<&RootHash>) -> u8 {
+pub(crate) fn verify(path: &Path, expected_hash: Option<&RootHash>) -> u8 {
     let file = if path.is_dir() { path.join(JSON_FILE) } else { path.to_owned() };
     let stored = match StoredDocument::read(&file) {
         Ok(stored) => stored,
@@ -166,7 +166,7 @@ impl StoredDocument {
 
 /// SHA-256 in lower-case hexadecimal digits.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RootHash(String);
+pub(crate) struct RootHash(String);
 
 impl std::str::FromStr for RootHash {
     type Err = String;

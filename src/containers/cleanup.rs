@@ -28,7 +28,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Whether the clean-up includes runs that were started with `--keep`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CleanupScope {
+pub(crate) enum CleanupScope {
     /// Spares them. Every run starts with this clean-up.
     DeadRuns,
     /// Removes them too, for `clean --all`.
@@ -37,20 +37,20 @@ pub enum CleanupScope {
 
 /// The runs that a clean-up affected, and the number of objects that it removed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct CleanupSummary {
+pub(crate) struct CleanupSummary {
     /// The ids of runs that were spared because of `--keep`.
-    pub kept: BTreeSet<String>,
+    pub(crate) kept: BTreeSet<String>,
     /// The ids of runs whose objects were removed.
     pub runs: BTreeSet<String>,
-    pub containers: usize,
-    pub volumes: usize,
-    pub networks: usize,
+    pub(crate) containers: usize,
+    pub(crate) volumes: usize,
+    pub(crate) networks: usize,
 }
 
 type Labels = HashMap<String, String>;
 
 /// Cleans up after all dead runs of this machine.
-pub async fn remove_dead_runs(
+pub(crate) async fn remove_dead_runs(
     engine: &DockerEngine,
     scope: CleanupScope,
 ) -> Result<CleanupSummary, EnvError> {
@@ -175,7 +175,7 @@ fn run_of_worker_tag(tag: &str) -> Option<&str> {
 }
 
 /// The number of containers of each run, dead or alive, by run id.
-pub async fn container_counts_by_run(
+pub(crate) async fn container_counts_by_run(
     engine: &DockerEngine,
 ) -> Result<BTreeMap<String, usize>, EnvError> {
     let mut counts = BTreeMap::new();

@@ -23,7 +23,7 @@ fn hash_script(files: &str) -> String {
 }
 
 /// Hashes the files that `spec.contents` names, in a temporary container of the image.
-pub async fn hash_server_files(
+pub(crate) async fn hash_server_files(
     engine: &DockerEngine,
     image: &ResolvedImage,
     spec: &ServerSpec,

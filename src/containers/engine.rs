@@ -49,7 +49,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A connection to a Docker or Podman engine.
 #[derive(Debug, Clone)]
-pub struct DockerEngine {
+pub(crate) struct DockerEngine {
     docker: Docker,
     version: String,
     endpoint: Arc<Endpoint>,
@@ -57,7 +57,7 @@ pub struct DockerEngine {
 
 /// The container of a broker or a database.
 #[derive(Debug)]
-pub struct ServerContainer {
+pub(crate) struct ServerContainer {
     engine: DockerEngine,
     spec: ServerSpec,
     id: String,
@@ -79,7 +79,7 @@ struct DiskFullSearch {
 
 /// Why a container did not start.
 #[derive(Debug, thiserror::Error)]
-pub enum ContainerStartError {
+pub(crate) enum ContainerStartError {
     /// Another program took a port after it was chosen. A retry with other ports can succeed.
     #[error("port already in use: {0}")]
     PortTaken(String),
@@ -89,7 +89,7 @@ pub enum ContainerStartError {
 
 impl DockerEngine {
     /// Connects to the engine of `DOCKER_HOST` or of the Docker context, or else to the local one.
-    pub async fn connect() -> Result<Self, EnvError> {
+    pub(crate) async fn connect() -> Result<Self, EnvError> {
         let DockerConnection { docker, version, endpoint } = DockerConnection::open().await?;
         Ok(Self { docker, version, endpoint: Arc::new(endpoint) })
     }
@@ -100,7 +100,7 @@ impl DockerEngine {
     }
 
     /// The engine's version and API version, for display.
-    pub fn version(&self) -> &str {
+    pub(crate) fn version(&self) -> &str {
         &self.version
     }
 
@@ -110,7 +110,7 @@ impl DockerEngine {
 
     /// Starts a server's container on a new volume. Both get `labels`, by which the clean-up finds
     /// them if the runner is killed.
-    pub async fn start_server(
+    pub(crate) async fn start_server(
         &self,
         spec: &ServerSpec,
         image: &str,
@@ -257,17 +257,17 @@ fn is_port_taken(engine_message: &str) -> bool {
 }
 
 impl ServerContainer {
-    pub fn spec(&self) -> &ServerSpec {
+    pub(crate) fn spec(&self) -> &ServerSpec {
         &self.spec
     }
 
     /// Docker's container id.
-    pub fn id(&self) -> &str {
+    pub(crate) fn id(&self) -> &str {
         &self.id
     }
 
     /// Asks the engine for the container's current state.
-    pub async fn state(&self) -> Result<ContainerState, EnvError> {
+    pub(crate) async fn state(&self) -> Result<ContainerState, EnvError> {
         let failed =
             |e| EnvError::new(format!("cannot inspect the {} container", self.spec.kind), e);
         let response = inspect(&self.engine.docker, self.id()).await.map_err(failed)?;
@@ -285,7 +285,7 @@ impl ServerContainer {
 
     /// Runs a command in the container and returns its standard output and standard error together.
     /// Any exit code but 0 is an error.
-    pub async fn exec(&self, command: &[String]) -> Result<String, EnvError> {
+    pub(crate) async fn exec(&self, command: &[String]) -> Result<String, EnvError> {
         let context =
             format!("cannot run `{}` in the {} container", command.join(" "), self.spec.kind);
         let failed = |e: Error| EnvError::new(&context, e);
@@ -302,7 +302,7 @@ impl ServerContainer {
     }
 
     /// The last lines of the log, without stack frames, for an error message.
-    pub async fn log_tail(&self, line_count: usize) -> String {
+    pub(crate) async fn log_tail(&self, line_count: usize) -> String {
         let mut log = output::log_tail(&self.engine.docker, self.id(), TAIL_LINES_READ).await;
         if self.spec.kind == ServerKind::Postgres {
             log = StoreLogFilter::default().redact(&log);
@@ -311,7 +311,7 @@ impl ServerContainer {
     }
 
     /// The first log line in which the server reports a full disk, if there is one.
-    pub async fn disk_full_line(&self) -> Result<Option<String>, EnvError> {
+    pub(crate) async fn disk_full_line(&self) -> Result<Option<String>, EnvError> {
         let mut search = self.disk_full_search.lock().await;
         if search.line.is_none() {
             // Searches overlap by a second, because the engine filters lines by whole seconds.
@@ -342,7 +342,7 @@ impl ServerContainer {
     }
 
     /// Writes the whole log to a file, with secrets redacted.
-    pub async fn save_log(&self, path: &Path) -> Result<(), EnvError> {
+    pub(crate) async fn save_log(&self, path: &Path) -> Result<(), EnvError> {
         let failed = |e: &dyn std::fmt::Display| {
             EnvError::new(format!("cannot save log {}", path.display()), e)
         };
@@ -370,7 +370,7 @@ impl ServerContainer {
     }
 
     /// Removes the container and its volume, unless the run has `--keep`.
-    pub async fn remove(&self) {
+    pub(crate) async fn remove(&self) {
         let container = self.container.lock().take();
         let Some(container) = container else { return };
         if self.keep == Keep::Everything {

@@ -34,10 +34,10 @@ pub enum ImageChoice {
 
 /// An image that the engine has, with the origin that reports show.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ResolvedImage {
+pub(crate) struct ResolvedImage {
     pub name: String,
     /// Repository digest, or the image id where there is none.
-    pub digest: String,
+    pub(crate) digest: String,
     /// `local`, `upstream`, `pinned` or `worker`.
     pub source: &'static str,
 }
@@ -69,7 +69,7 @@ pub fn candidate_names(spec: &ServerSpec, choice: ImageChoice) -> Vec<String> {
 ///
 /// # Errors
 /// Lists every attempt that failed.
-pub async fn resolve(
+pub(crate) async fn resolve(
     engine: &DockerEngine,
     spec: &ServerSpec,
     choice: ImageChoice,
@@ -165,7 +165,7 @@ fn remedy(spec: &ServerSpec, upstream: &str) -> String {
 }
 
 /// Finds or pulls a worker's image.
-pub async fn resolve_for_worker(
+pub(crate) async fn resolve_for_worker(
     engine: &DockerEngine,
     name: &str,
 ) -> Result<ResolvedImage, EnvError> {
@@ -252,7 +252,7 @@ pub(crate) async fn build(spec: &ServerSpec, recipes: Option<&Path>) -> Result<(
 
 /// The path of `ci/images`: in the checkout that `ACKPROOF_ROOT` names, or else in the working
 /// directory, or else among the embedded files.
-pub fn recipes_folder() -> Option<PathBuf> {
+pub(crate) fn recipes_folder() -> Option<PathBuf> {
     let folder = match settings::folder_from_variable(settings::ROOT) {
         Some(_) => checkout::root()?.join(RECIPES),
         None => checkout::find(PathBuf::from(RECIPES)),

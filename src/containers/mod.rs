@@ -1,19 +1,19 @@
 //! Runs servers in Docker containers: their specs and images, outages, logs and clean-up.
 
 #[cfg(feature = "servers")]
-pub mod cleanup;
+pub(crate) mod cleanup;
 #[cfg(feature = "servers")]
 pub(crate) mod compose;
 #[cfg(feature = "servers")]
-pub mod content_hash;
+pub(crate) mod content_hash;
 #[cfg(feature = "servers")]
-pub mod engine;
+pub(crate) mod engine;
 #[cfg(feature = "servers")]
-pub mod image;
+pub(crate) mod image;
 #[cfg(feature = "servers")]
 mod output;
 #[cfg(feature = "servers")]
 mod run_tags;
 #[cfg(feature = "servers")]
 pub(crate) mod server_logs;
-pub mod spec;
+pub(crate) mod spec;

@@ -19,7 +19,7 @@ pub struct ServerAddresses {
 
 impl ServerAddresses {
     /// The number of servers in the cluster, or 1 for a single server.
-    pub fn cluster_size(&self) -> usize {
+    pub(crate) fn cluster_size(&self) -> usize {
         self.seat.as_ref().map_or(1, |seat| seat.hosts.len())
     }
 }
@@ -30,9 +30,9 @@ pub struct ClusterMember {
     /// The node's position in `hosts`, from 1.
     pub number: u32,
     /// The container names of all nodes, which are also their host names.
-    pub hosts: Vec<String>,
+    pub(crate) hosts: Vec<String>,
     /// The Docker network of the cluster.
-    pub network: String,
+    pub(crate) network: String,
 }
 
 impl ClusterMember {
@@ -54,7 +54,7 @@ impl ClusterMember {
     }
 
     /// The node's host name, which is also the name of its container.
-    pub fn host_name(&self) -> String {
+    pub(crate) fn host_name(&self) -> String {
         let listed = self.hosts.get((self.number as usize).wrapping_sub(1));
         listed.cloned().unwrap_or_else(|| format!("{}-{}", self.network, self.number))
     }
@@ -74,13 +74,13 @@ pub struct ServerSpec {
     /// (host port, container port), bound to 127.0.0.1.
     pub ports: Vec<(u16, u16)>,
     /// Its position in a cluster, or `None` for a single server.
-    pub seat: Option<ClusterMember>,
+    pub(crate) seat: Option<ClusterMember>,
     /// Where the data volume is mounted inside the container.
     pub data_path: String,
     /// Phrases that the server logs when the data volume is full.
-    pub full_disk: &'static [&'static str],
+    pub(crate) full_disk: &'static [&'static str],
     /// A shell expression for the files of the server's software, which the content hash covers.
-    pub contents: &'static str,
+    pub(crate) contents: &'static str,
     /// A command that prints the version inside the running container, for a server whose protocol
     /// does not report it.
     pub attest_command: Option<Vec<String>>,

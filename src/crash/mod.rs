@@ -4,5 +4,6 @@
 mod exchange;
 mod plans;
 
-pub use exchange::{ResponseFrame, RoundTrip, recorded_round_trips};
-pub use plans::{SweepMode, SweepTarget, plan_crash_points, plan_recording};
+pub use exchange::recorded_round_trips;
+pub(crate) use plans::SweepTarget;
+pub use plans::{SweepMode, plan_crash_points, plan_recording};

@@ -26,7 +26,7 @@ pub struct SweepTarget {
     /// The event's number in the workload, from 1.
     pub event: u32,
     /// The id of the unit that records the frames.
-    pub recording: String,
+    pub(crate) recording: String,
 }
 
 /// The first stage of a sweep: the negative controls, and the scenario without its fault but with

@@ -12,7 +12,7 @@ use crate::suite::Problem;
 static WARNINGS: PerRound<BTreeSet<String>> = PerRound::new(BTreeSet::new());
 
 /// Prints a message, with secrets redacted and the commands of CI systems escaped.
-pub fn message(text: &str) {
+pub(crate) fn message(text: &str) {
     let text = escape_commands(&redact(text.trim_end_matches('\n')), Syntax::Text);
     let _ = writeln!(io::stderr().lock(), "{text}");
 }

@@ -4,8 +4,8 @@
 pub(crate) mod formats;
 pub(crate) mod http;
 mod messages;
-pub mod payment_provider;
-pub mod postgres;
+pub(crate) mod payment_provider;
+pub(crate) mod postgres;
 pub(crate) mod probes;
 pub(crate) mod rows;
 pub(crate) mod topics;

@@ -20,22 +20,25 @@ const MAX_REQUEST_BYTES: u64 = 8 * 1024;
 
 /// The events whose first charge request gets no response.
 #[derive(Debug, Default)]
-pub struct FirstChargeFaults {
+pub(crate) struct FirstChargeFaults {
     /// The charge is made at once.
-    pub silent: BTreeSet<String>,
+    pub(crate) silent: BTreeSet<String>,
     /// The charge is made at the next request for the event.
-    pub late: BTreeSet<String>,
+    pub(crate) late: BTreeSet<String>,
 }
 
 /// One unit's payment provider. Dropping it closes its port.
 #[derive(Debug)]
-pub struct PaymentProvider {
+pub(crate) struct PaymentProvider {
     port: u16,
     accept_task: JoinHandle<()>,
 }
 
 impl PaymentProvider {
-    pub async fn start(recorder: Recorder, faults: FirstChargeFaults) -> Result<Self, EnvError> {
+    pub(crate) async fn start(
+        recorder: Recorder,
+        faults: FirstChargeFaults,
+    ) -> Result<Self, EnvError> {
         let error = |e| EnvError::new("cannot open a port for the provider service", e);
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.map_err(error)?;
         let port = listener.local_addr().map_err(error)?.port();
@@ -60,7 +63,7 @@ impl PaymentProvider {
         Ok(Self { port, accept_task })
     }
 
-    pub fn port(&self) -> u16 {
+    pub(crate) fn port(&self) -> u16 {
         self.port
     }
 }

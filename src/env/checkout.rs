@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use super::settings::{self, RECIPES};
 
 /// The checkout that `ACKPROOF_ROOT` names, or else the embedded files, unpacked into the cache.
-pub fn root() -> Option<PathBuf> {
+pub(crate) fn root() -> Option<PathBuf> {
     match settings::folder_from_variable(settings::ROOT) {
         Some(root) => root.join(RECIPES).is_dir().then_some(root),
         None => embedded::unpacked(),
@@ -24,7 +24,7 @@ pub(crate) fn cache_folder() -> PathBuf {
 }
 
 /// The path itself, unless there is nothing and the checkout has something of that name.
-pub fn find(path: PathBuf) -> PathBuf {
+pub(crate) fn find(path: PathBuf) -> PathBuf {
     match path.exists() {
         true => path,
         false => root().map(|root| root.join(&path)).filter(|found| found.exists()).unwrap_or(path),

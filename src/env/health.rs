@@ -15,21 +15,21 @@ const MIN_GAP: Duration = Duration::from_micros(MIN_GAP_US);
 /// Records late ticks of a timer until it is dropped. The timer has its own thread, so that the
 /// run's tasks do not delay it.
 #[derive(Debug)]
-pub struct HealthMonitor {
+pub(crate) struct HealthMonitor {
     gaps: Arc<Mutex<Vec<TickGap>>>,
 }
 
 /// A late tick, which means that the runner was not scheduled for a while.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TickGap {
+pub(crate) struct TickGap {
     /// When the tick finally happened.
-    pub ended: Instant,
+    pub(crate) ended: Instant,
     /// How late it was.
     pub length: Duration,
 }
 
 impl HealthMonitor {
-    pub fn start() -> Self {
+    pub(crate) fn start() -> Self {
         let gaps = Arc::new(Mutex::new(Vec::new()));
         let for_thread = Arc::downgrade(&gaps);
         let builder = thread::Builder::new().name(String::from("health"));
@@ -40,7 +40,7 @@ impl HealthMonitor {
     }
 
     /// The gaps that ended at or after `since`, in order.
-    pub fn gaps_since(&self, since: Instant) -> Vec<TickGap> {
+    pub(crate) fn gaps_since(&self, since: Instant) -> Vec<TickGap> {
         let gaps = self.gaps.lock().unwrap_or_else(PoisonError::into_inner);
         gaps.iter().filter(|gap| gap.ended >= since).copied().collect()
     }
@@ -62,7 +62,7 @@ fn record_gaps(gaps: &Weak<Mutex<Vec<TickGap>>>) {
 }
 
 /// The one-minute load average, or 0 if it is unavailable.
-pub fn load_1m() -> f64 {
+pub(crate) fn load_1m() -> f64 {
     fs::read_to_string("/proc/loadavg")
         .ok()
         .and_then(|text| text.split_whitespace().next()?.parse().ok())
@@ -70,7 +70,7 @@ pub fn load_1m() -> f64 {
 }
 
 /// CPU steal time since boot in clock ticks, or 0 if it is unavailable.
-pub fn steal_ticks() -> u64 {
+pub(crate) fn steal_ticks() -> u64 {
     const STEAL_COLUMN: usize = 8;
     cpu_ticks(&[STEAL_COLUMN]).unwrap_or(0)
 }
@@ -93,7 +93,7 @@ pub(crate) fn cpu_count() -> usize {
 }
 
 /// The peak resident memory of this process in MiB, or 0 if it is unavailable.
-pub fn peak_memory_mb() -> u64 {
+pub(crate) fn peak_memory_mb() -> u64 {
     peak_memory_kib(Path::new("/proc/self")).map_or(0, |kib| kib / 1024)
 }
 

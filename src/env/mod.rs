@@ -2,24 +2,24 @@
 //! the files that ship with ackproof.
 
 #[cfg(feature = "servers")]
-pub mod checkout;
+pub(crate) mod checkout;
 #[cfg(feature = "servers")]
 pub(crate) mod docker;
 #[cfg(feature = "servers")]
 pub(crate) mod dotenv;
 #[cfg(feature = "servers")]
-pub mod health;
+pub(crate) mod health;
 #[cfg(feature = "servers")]
-pub mod ports;
+pub(crate) mod ports;
 pub(crate) mod private_files;
 #[cfg(feature = "servers")]
 pub(crate) mod round;
 #[cfg(feature = "servers")]
-pub mod run_lock;
+pub(crate) mod run_lock;
 #[cfg(feature = "servers")]
 pub(crate) mod search_path;
 #[cfg(feature = "servers")]
-pub mod settings;
+pub(crate) mod settings;
 #[cfg(feature = "servers")]
 pub(crate) mod tls;
 
@@ -30,9 +30,9 @@ use crate::evidence::event::Process;
 #[error("{what}: {detail}")]
 pub struct EnvError {
     /// The operation or resource that failed.
-    pub what: String,
+    pub(crate) what: String,
     /// The cause and, where known, the fix.
-    pub detail: String,
+    pub(crate) detail: String,
 }
 
 impl EnvError {
@@ -43,18 +43,18 @@ impl EnvError {
 
 /// Two workers, of which one waits for a PostgreSQL lock that the other holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LockWait {
-    pub waiter: Process,
-    pub blocker: Process,
+pub(crate) struct LockWait {
+    pub(crate) waiter: Process,
+    pub(crate) blocker: Process,
 }
 
 /// The proxy's counters for a unit's connections to one server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct TrafficCounters {
+pub(crate) struct TrafficCounters {
     /// Connections that a network fault has reset, refused, stalled or throttled.
-    pub met: u64,
+    pub(crate) met: u64,
     /// Bytes from the server that reached the workers targeted by the last network fault.
-    pub to_workers: u64,
+    pub(crate) to_workers: u64,
     /// Bytes forwarded at a throttled rate, in both directions.
-    pub slowed: u64,
+    pub(crate) slowed: u64,
 }

@@ -22,14 +22,14 @@ static DEFAULT_POSITION: LazyLock<Arc<AtomicU32>> = LazyLock::new(|| {
 
 /// Allocates the ports of one run.
 #[derive(Debug, Clone)]
-pub struct PortAllocator {
+pub(crate) struct PortAllocator {
     /// The range in `ACKPROOF_PORTS`, if it is set.
     fixed_range: Option<RangeInclusive<u16>>,
     position: Arc<AtomicU32>,
 }
 
 impl PortAllocator {
-    pub fn new(fixed_range: Option<RangeInclusive<u16>>) -> Self {
+    pub(crate) fn new(fixed_range: Option<RangeInclusive<u16>>) -> Self {
         let position =
             if fixed_range.is_some() { Arc::default() } else { Arc::clone(&DEFAULT_POSITION) };
         Self { fixed_range, position }
@@ -37,7 +37,7 @@ impl PortAllocator {
 
     /// Returns a free port. Each port of a fixed range is returned only once, while the default
     /// range wraps around.
-    pub fn allocate(&self) -> Result<u16, EnvError> {
+    pub(crate) fn allocate(&self) -> Result<u16, EnvError> {
         let range = self.fixed_range.as_ref().unwrap_or(&DEFAULT_RANGE);
         let length = u32::from(range.end() - range.start()) + 1;
         for _ in 0..length {
@@ -54,7 +54,7 @@ impl PortAllocator {
     }
 
     /// A port for one of the runner's listeners. Without a fixed range it is 0: the kernel chooses.
-    pub fn allocate_for_listener(&self) -> Result<u16, EnvError> {
+    pub(crate) fn allocate_for_listener(&self) -> Result<u16, EnvError> {
         if self.fixed_range.is_some() { self.allocate() } else { Ok(0) }
     }
 

@@ -15,11 +15,11 @@ use super::{EnvError, private_files};
 /// Label with the run's id on every container, network and volume.
 pub const LABEL_RUN: &str = "dev.ackproof.run";
 /// Label with the id of the machine that has the lock file.
-pub const LABEL_HOST: &str = "dev.ackproof.host";
+pub(crate) const LABEL_HOST: &str = "dev.ackproof.host";
 /// Label with the path of the lock file.
-pub const LABEL_LOCK: &str = "dev.ackproof.lock";
+pub(crate) const LABEL_LOCK: &str = "dev.ackproof.lock";
 /// Label that protects a run from every clean-up except `clean --all`.
-pub const LABEL_KEEP: &str = "dev.ackproof.keep";
+pub(crate) const LABEL_KEEP: &str = "dev.ackproof.keep";
 /// Label with the identity of the runner's mount namespace.
 const LABEL_MOUNTS: &str = "dev.ackproof.mounts";
 /// Label with the identity of the directory that holds the lock file.
@@ -29,14 +29,14 @@ const HOST_PID_NAMESPACE: u64 = 0xEFFF_FFFC;
 
 /// Whether a run leaves its containers, volumes and networks in place when it ends (`--keep`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Keep {
+pub(crate) enum Keep {
     Nothing,
     Everything,
 }
 
 /// The lock of a live run. Dropping it removes the lock file and the run's temporary files.
 #[derive(Debug)]
-pub struct RunLock {
+pub(crate) struct RunLock {
     id: String,
     path: PathBuf,
     keep: Keep,
@@ -45,7 +45,7 @@ pub struct RunLock {
 
 impl RunLock {
     /// Chooses a new run id and locks its file.
-    pub fn acquire(keep: Keep) -> Result<Self, EnvError> {
+    pub(crate) fn acquire(keep: Keep) -> Result<Self, EnvError> {
         let folder = locks_folder();
         let failed = |e: &dyn std::fmt::Display| {
             EnvError::new(format!("cannot create a run lock in {}", folder.display()), e)
@@ -77,12 +77,12 @@ impl RunLock {
     }
 
     /// The run's id: letters, digits and dashes.
-    pub fn id(&self) -> &str {
+    pub(crate) fn id(&self) -> &str {
         &self.id
     }
 
     /// The labels for every Docker object that the run creates.
-    pub fn labels(&self) -> BTreeMap<String, String> {
+    pub(crate) fn labels(&self) -> BTreeMap<String, String> {
         let mut labels = BTreeMap::from([
             (LABEL_RUN.to_owned(), self.id.clone()),
             (LABEL_HOST.to_owned(), machine_id()),
@@ -111,13 +111,13 @@ fn locks_folder() -> PathBuf {
 }
 
 /// The lock file of a run on this machine.
-pub fn lock_path(run: &str) -> PathBuf {
+pub(crate) fn lock_path(run: &str) -> PathBuf {
     locks_folder().join(format!("{run}.lock"))
 }
 
 /// The temporary directory for the workers of the run with these labels. Some client libraries
 /// unpack native code there, and leave it behind when they are killed.
-pub fn temp_folder_of(labels: &BTreeMap<String, String>) -> PathBuf {
+pub(crate) fn temp_folder_of(labels: &BTreeMap<String, String>) -> PathBuf {
     match labels.get(LABEL_LOCK) {
         Some(lock) => temp_folder_beside(Path::new(lock)),
         None => std::env::temp_dir(),
@@ -129,7 +129,7 @@ fn temp_folder_beside(lock: &Path) -> PathBuf {
 }
 
 /// Removes the lock files and temporary files of dead runs.
-pub fn remove_dead_locks() {
+pub(crate) fn remove_dead_locks() {
     let Ok(entries) = fs::read_dir(locks_folder()) else { return };
     let paths = entries.filter_map(|entry| Some(entry.ok()?.path()));
     for path in paths.filter(|path| path.extension().is_some_and(|extension| extension == "lock")) {
@@ -148,7 +148,7 @@ pub(crate) fn remove_if_dead(lock: &Path) {
 
 /// Whether the lock file is missing or unlocked. An unreadable file counts as locked, because it
 /// may belong to another user's live run.
-pub fn is_unlocked(path: &Path) -> bool {
+pub(crate) fn is_unlocked(path: &Path) -> bool {
     let file = match File::open(path) {
         Ok(file) => file,
         Err(error) => return error.kind() == io::ErrorKind::NotFound,
@@ -187,7 +187,7 @@ pub(super) fn pid_namespace() -> u16 {
 }
 
 /// Identifies this machine, so that the clean-up spares other users of a shared engine.
-pub fn machine_id() -> String {
+pub(crate) fn machine_id() -> String {
     fs::read_to_string("/etc/machine-id")
         .map(|id| id.trim().to_owned())
         .ok()
@@ -200,7 +200,7 @@ pub fn machine_id() -> String {
 }
 
 /// `$XDG_STATE_HOME/ackproof`, or else `~/.local/state/ackproof`, or else a directory in `/tmp`.
-pub fn state_folder() -> PathBuf {
+pub(crate) fn state_folder() -> PathBuf {
     let in_temp = || std::env::temp_dir().join(format!("ackproof-{}", nix::unistd::getuid()));
     xdg_folder("XDG_STATE_HOME", ".local/state").unwrap_or_else(in_temp)
 }

@@ -10,17 +10,17 @@ use crate::names::syntax::is_image_reference;
 use crate::reports::junit::TestNaming;
 
 /// Variable with the memory limit of each server container in MiB. The default is no limit.
-pub const MEMORY: &str = "ACKPROOF_SERVER_MEMORY_MB";
+pub(crate) const MEMORY: &str = "ACKPROOF_SERVER_MEMORY_MB";
 /// Variable with the size of each server's data volume in MiB. The default is no limit.
-pub const DATA: &str = "ACKPROOF_DATA_SIZE_MB";
+pub(crate) const DATA: &str = "ACKPROOF_DATA_SIZE_MB";
 /// Variable with the time that a server may take to boot, in seconds.
-pub const BOOT_DEADLINE: &str = "ACKPROOF_BOOT_DEADLINE_S";
+pub(crate) const BOOT_DEADLINE: &str = "ACKPROOF_BOOT_DEADLINE_S";
 /// Variable with the ports of servers and proxies: one (`20000`) or a range (`20000-20100`).
-pub const PORTS: &str = "ACKPROOF_PORTS";
+pub(crate) const PORTS: &str = "ACKPROOF_PORTS";
 /// Variable with the path of a checkout to use instead of the embedded files.
-pub const ROOT: &str = "ACKPROOF_ROOT";
+pub(crate) const ROOT: &str = "ACKPROOF_ROOT";
 /// Variable with a registry prefix for upstream images, for example `127.0.0.1:5000`.
-pub const REGISTRY: &str = "ACKPROOF_REGISTRY";
+pub(crate) const REGISTRY: &str = "ACKPROOF_REGISTRY";
 /// Variable that selects the JUnit test names.
 pub(crate) const JUNIT_NAMES: &str = "ACKPROOF_JUNIT_NAMES";
 /// Variable with the directory for traffic captures. The proxy reads it; it is only validated here.
@@ -35,12 +35,12 @@ pub(crate) const DEFAULT_BOOT_DEADLINE: Duration = Duration::from_secs(120);
 
 /// The settings that apply to all servers of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ServerSettings {
+pub(crate) struct ServerSettings {
     /// The memory limit of each container in MiB.
-    pub memory_mb: Option<u32>,
+    pub(crate) memory_mb: Option<u32>,
     /// The size limit of each data volume in MiB.
-    pub data_mb: Option<u32>,
-    pub boot_deadline: Duration,
+    pub(crate) data_mb: Option<u32>,
+    pub(crate) boot_deadline: Duration,
     /// The allowed ports, or `None` for any free ones.
     pub ports: Option<RangeInclusive<u16>>,
 }
@@ -48,12 +48,12 @@ pub struct ServerSettings {
 impl ServerSettings {
     /// # Errors
     /// One message for each invalid variable.
-    pub fn from_environment() -> Result<Self, Vec<String>> {
+    pub(crate) fn from_environment() -> Result<Self, Vec<String>> {
         Self::read(|name| std::env::var_os(name).map(|value| value.to_string_lossy().into_owned()))
     }
 
     /// Like [`Self::from_environment`], with a function that supplies the variables.
-    pub fn read(look_up: impl Fn(&str) -> Option<String>) -> Result<Self, Vec<String>> {
+    pub(crate) fn read(look_up: impl Fn(&str) -> Option<String>) -> Result<Self, Vec<String>> {
         let mut problems = Vec::new();
         let value_of = |name: &str| look_up(name).filter(|value| !value.is_empty());
         let mut positive_number = |name: &str, unit: &str| {
@@ -121,14 +121,14 @@ pub(crate) fn keeps_rows_readable() -> bool {
 
 /// The directory in a variable. It is made absolute, because child processes have other working
 /// directories.
-pub fn folder_from_variable(variable: &str) -> Option<PathBuf> {
+pub(crate) fn folder_from_variable(variable: &str) -> Option<PathBuf> {
     let value = std::env::var_os(variable).filter(|value| !value.is_empty())?;
     let path = PathBuf::from(value);
     Some(std::path::absolute(&path).unwrap_or(path))
 }
 
 /// `ackproof` in the XDG base directory that `variable` names, or else in `~/<default_in_home>`.
-pub fn xdg_folder(variable: &str, default_in_home: &str) -> Option<PathBuf> {
+pub(crate) fn xdg_folder(variable: &str, default_in_home: &str) -> Option<PathBuf> {
     // `docker run --user` sets HOME to `/` for a user that the image does not know.
     let home = folder_from_variable("HOME")
         .filter(|home| home.parent().is_some() || nix::unistd::getuid().is_root());

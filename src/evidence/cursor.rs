@@ -42,7 +42,7 @@ impl SharePartitionState {
 
 impl Cursor {
     /// Whether the broker has no state for this group or subscription.
-    pub fn has_no_state(&self) -> bool {
+    pub(crate) fn has_no_state(&self) -> bool {
         match self {
             Self::Committed(offsets) => offsets.is_empty(),
             Self::Shared(states) => states.is_empty(),

@@ -34,8 +34,8 @@ pub use self::container::ContainerState;
 pub use self::fault::{FaultProbe, FaultStage, FaultStep, ProbeTiming};
 pub use self::process::{Exit, Process};
 pub use self::read::{AuditRow, LogEntry, ReadKind, TopicCounts};
-pub use self::table::Table;
-pub use self::trace::{CommittedWrite, TracedStep};
+pub(crate) use self::table::Table;
+pub(crate) use self::trace::{CommittedWrite, TracedStep};
 use super::cursor::Cursor;
 use crate::names::{
     CallOutcome, Cause, Failpoint, Operation, Position, Properties, Role, RowStatus, ServerKind,
@@ -43,7 +43,7 @@ use crate::names::{
 };
 
 /// The shortest scheduling delay of the runner that gets an [`Event::Gap`], in microseconds.
-pub const MIN_GAP_US: u64 = 50_000;
+pub(crate) const MIN_GAP_US: u64 = 50_000;
 
 /// The version of the history format. Readers reject any other.
 pub const HISTORY_VERSION: u32 = 1;
@@ -424,9 +424,9 @@ pub struct PlannedEvent {
 #[serde(deny_unknown_fields)]
 pub struct ObservedFrame {
     /// When the proxy saw it, on the clock of [`Record::at_us`].
-    pub seen_us: u64,
+    pub(crate) seen_us: u64,
     pub process: Process,
-    pub to_server: bool,
+    pub(crate) to_server: bool,
     /// The frame's kind, such as `Ack`.
     pub frame: String,
     /// The workload events that it concerns.

@@ -25,7 +25,7 @@ pub fn sha256_of_file(path: &Path) -> std::io::Result<String> {
 
 /// Hashes `(path, SHA-256)` pairs, given in any order and relative to the output directory.
 /// It is the hash of `sha256sum`'s output sorted by path, so it can be checked without ackproof.
-pub fn root_hash(files: &[(String, String)]) -> String {
+pub(crate) fn root_hash(files: &[(String, String)]) -> String {
     let mut files: Vec<_> = files.iter().collect();
     files.sort();
     let mut lines = String::new();

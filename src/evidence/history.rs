@@ -154,7 +154,7 @@ impl History {
     }
 
     /// The events of the workload, in their planned order.
-    pub fn planned_events(&self) -> impl Iterator<Item = &PlannedEvent> {
+    pub(crate) fn planned_events(&self) -> impl Iterator<Item = &PlannedEvent> {
         self.events().filter_map(|event| match event {
             Event::Planned(planned) => Some(planned),
             _ => None,
@@ -162,7 +162,7 @@ impl History {
     }
 
     /// The ids of the events in a set. A slice returns only the events that it contains.
-    pub fn event_ids(&self, set: EventSet) -> BTreeSet<String> {
+    pub(crate) fn event_ids(&self, set: EventSet) -> BTreeSet<String> {
         let is_in_slice = |id: &String| {
             self.slice.as_ref().is_none_or(|slice| !slice.affected_elsewhere.contains(id))
         };
@@ -187,7 +187,7 @@ impl History {
     }
 
     /// Maps each event that triggered a fault to the ids of those faults.
-    pub fn affected_events(&self) -> BTreeMap<String, Vec<String>> {
+    pub(crate) fn affected_events(&self) -> BTreeMap<String, Vec<String>> {
         let mut faults_by_event: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for event in self.global_events() {
             if let Event::Fault(step) = event
@@ -200,7 +200,7 @@ impl History {
     }
 
     /// The workers' reports of reaching this failpoint.
-    pub fn failpoint_hits(&self, point: Failpoint) -> impl Iterator<Item = &FailpointHit> {
+    pub(crate) fn failpoint_hits(&self, point: Failpoint) -> impl Iterator<Item = &FailpointHit> {
         self.events().filter_map(move |event| match event {
             Event::ClaimAt(hit) if hit.point == point => Some(hit),
             _ => None,
@@ -208,7 +208,7 @@ impl History {
     }
 
     /// The workers' reports of the outcomes of this operation.
-    pub fn call_results(&self, operation: Operation) -> impl Iterator<Item = &CallResult> {
+    pub(crate) fn call_results(&self, operation: Operation) -> impl Iterator<Item = &CallResult> {
         self.events().filter_map(move |event| match event {
             Event::ClaimResult(result) if result.operation == operation => Some(result),
             _ => None,
@@ -216,7 +216,7 @@ impl History {
     }
 
     /// The reason and the error of each `bye` message from a process.
-    pub fn bye_messages<'a>(
+    pub(crate) fn bye_messages<'a>(
         &'a self,
         sender: &'a Process,
     ) -> impl Iterator<Item = (&'a str, Option<&'a str>)> {
@@ -229,7 +229,7 @@ impl History {
     }
 
     /// The number of deliveries that workers reported, by event id.
-    pub fn delivery_counts(&self) -> BTreeMap<String, u64> {
+    pub(crate) fn delivery_counts(&self) -> BTreeMap<String, u64> {
         count_by_id(self.failpoint_hits(Failpoint::Received).map(|hit| hit.event.clone()))
     }
 
@@ -251,7 +251,7 @@ impl History {
     }
 
     /// The number of rows that a destination inserted, by event id, according to the final read.
-    pub fn effect_counts(&self, destination: &str) -> BTreeMap<String, u64> {
+    pub(crate) fn effect_counts(&self, destination: &str) -> BTreeMap<String, u64> {
         let inserts = self
             .audit_rows(ReadKind::Final)
             .filter(|row| row.operation == "INSERT" && row.destination == destination);
@@ -260,7 +260,7 @@ impl History {
 
     /// The messages of a topic, except those of aborted transactions. Returns `None` unless the
     /// read was completed.
-    pub fn log_entries(&self, role: TopicRole, read: ReadKind) -> Option<Vec<&LogEntry>> {
+    pub(crate) fn log_entries(&self, role: TopicRole, read: ReadKind) -> Option<Vec<&LogEntry>> {
         let is_complete = self.global_events().any(|event| {
             matches!(event, Event::LogRead { topic, why, .. } if *topic == role && *why == read)
         });
@@ -287,7 +287,7 @@ impl History {
     }
 
     /// The last statistics that a read recorded for a topic.
-    pub fn topic_counts(&self, role: TopicRole, read: ReadKind) -> Option<&TopicCounts> {
+    pub(crate) fn topic_counts(&self, role: TopicRole, read: ReadKind) -> Option<&TopicCounts> {
         self.global_events().rev().find_map(|event| match event {
             Event::TopicCounts(counts) if counts.topic == role && counts.why == read => {
                 Some(counts)
@@ -297,7 +297,7 @@ impl History {
     }
 
     /// Maps each event with a producer acknowledgment to the positions that the broker returned.
-    pub fn published_positions(&self) -> BTreeMap<String, Vec<Position>> {
+    pub(crate) fn published_positions(&self) -> BTreeMap<String, Vec<Position>> {
         let mut positions_by_event: BTreeMap<String, Vec<Position>> = BTreeMap::new();
         for result in self.call_results(Operation::Publish) {
             if result.outcome == CallOutcome::Ok {
@@ -309,7 +309,7 @@ impl History {
     }
 
     /// The steps of one fault, in order, each with its `at_us`.
-    pub fn fault_steps<'a>(
+    pub(crate) fn fault_steps<'a>(
         &'a self,
         fault: &'a str,
     ) -> impl Iterator<Item = (u64, &'a FaultStage)> {
@@ -320,7 +320,7 @@ impl History {
     }
 
     /// The worker processes, in the order in which they were started.
-    pub fn processes(&self) -> impl Iterator<Item = &Process> {
+    pub(crate) fn processes(&self) -> impl Iterator<Item = &Process> {
         self.global_events().filter_map(|event| match event {
             Event::WorkerStarted { process, .. } => Some(process),
             _ => None,

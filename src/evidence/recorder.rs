@@ -12,7 +12,7 @@ use super::store::{BUFFER_BYTES, FileWriter};
 
 /// Appends records to one history. Clones write to the same file.
 #[derive(Debug, Clone)]
-pub struct Recorder {
+pub(crate) struct Recorder {
     shared: Arc<Shared>,
 }
 
@@ -35,7 +35,7 @@ struct State {
 
 /// When a fault was triggered, and by which event.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RecordedTrigger {
+pub(crate) struct RecordedTrigger {
     pub at_us: u64,
     pub event: Option<String>,
 }
@@ -43,7 +43,7 @@ pub struct RecordedTrigger {
 impl Recorder {
     /// Creates a history file, which is compressed if its name ends in `.zst`. `epoch` is the
     /// start of the run, and is the same for all of its histories.
-    pub fn create(path: &Path, epoch: Instant) -> std::io::Result<Self> {
+    pub(crate) fn create(path: &Path, epoch: Instant) -> std::io::Result<Self> {
         let writer = BufWriter::with_capacity(BUFFER_BYTES, FileWriter::create(path)?);
         let state = State { writer, next_seq: 0, error: None, sealed: false, triggers: Vec::new() };
         let shared = Shared {
@@ -61,16 +61,16 @@ impl Recorder {
     }
 
     /// Microseconds since the run started, by the monotonic clock.
-    pub fn now_us(&self) -> u64 {
+    pub(crate) fn now_us(&self) -> u64 {
         u64::try_from(self.shared.epoch.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.shared.path
     }
 
     /// Appends a record, unless the history is sealed. A write error is reported by `seal`.
-    pub fn record(&self, mut event: Event) {
+    pub(crate) fn record(&self, mut event: Event) {
         if let Some(filter) = self.shared.filter.get() {
             filter.apply(&mut event);
         }
@@ -92,13 +92,13 @@ impl Recorder {
 
     /// The fault triggers recorded so far, in order. The proxy sees more frames than a history can
     /// store, so only those around a trigger are recorded.
-    pub fn triggers(&self) -> Vec<RecordedTrigger> {
+    pub(crate) fn triggers(&self) -> Vec<RecordedTrigger> {
         self.lock().triggers.clone()
     }
 
     /// Writes the last record and syncs the file. Fails if any earlier write failed, for example
     /// because the disk was full.
-    pub fn seal(&self) -> std::io::Result<()> {
+    pub(crate) fn seal(&self) -> std::io::Result<()> {
         let records = self.lock().next_seq;
         self.record(Event::Sealed { records });
         let mut state = self.lock();

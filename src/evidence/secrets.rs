@@ -63,7 +63,7 @@ static USER_PATTERNS: OnceLock<Vec<Regex>> = OnceLock::new();
 
 /// Parses one regular expression per line. A line that starts with `#` is a comment.
 /// Returns an error for each line that is invalid or would redact all evidence.
-pub fn parse_patterns(text: &str) -> Result<Vec<Regex>, Vec<String>> {
+pub(crate) fn parse_patterns(text: &str) -> Result<Vec<Regex>, Vec<String>> {
     let mut patterns = Vec::new();
     let mut problems = Vec::new();
     for (number, line) in (1..).zip(text.lines().map(str::trim)) {
@@ -88,7 +88,7 @@ pub fn parse_patterns(text: &str) -> Result<Vec<Regex>, Vec<String>> {
 }
 
 /// Also redacts matches of these patterns from now on. Only the first call has an effect.
-pub fn set_user_patterns(patterns: Vec<Regex>) {
+pub(crate) fn set_user_patterns(patterns: Vec<Regex>) {
     let _ = USER_PATTERNS.set(patterns);
 }
 
@@ -97,7 +97,7 @@ fn user_patterns() -> &'static [Regex] {
 }
 
 /// Replaces each secret in a string with `***`.
-pub fn redact(text: &str) -> Cow<'_, str> {
+pub(crate) fn redact(text: &str) -> Cow<'_, str> {
     // A single word can be an identifier that a check depends on.
     let scope = if text.contains(char::is_whitespace) { Scope::All } else { Scope::Distinctive };
     redact_in_scope(text, scope)
@@ -121,7 +121,7 @@ pub(crate) fn redact_setting(name: &str, value: &str) -> String {
 
 /// Redacts the user's patterns and distinctive known values in a document, such as a plan.
 /// Returns `None` if there are no patterns and the document has no such value.
-pub fn redact_document(document: &Value) -> Option<Value> {
+pub(crate) fn redact_document(document: &Value) -> Option<Value> {
     let mut redacted = document.clone();
     replace_strings(&mut redacted, "", &|_, text| {
         let masked = mask_ranges(text, known::find(text, Scope::Distinctive));

@@ -8,7 +8,7 @@ use super::target::Target;
 use crate::brokers::BrokerError;
 use crate::env::EnvError;
 use crate::names::{TopicRole, serialized_name};
-pub use crate::spec::admin::{AdminAction, AdminSpec};
+pub(crate) use crate::spec::admin::{AdminAction, AdminSpec};
 
 /// Runs the action, and records the broker's response as the receipt.
 pub(crate) async fn inject(

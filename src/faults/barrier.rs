@@ -10,7 +10,7 @@ use super::injection::Injection;
 use super::target::Target;
 use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, FaultStage, ProbeTiming, Process};
-pub use crate::spec::barrier::BarrierSpec;
+pub(crate) use crate::spec::barrier::BarrierSpec;
 use crate::wait::{PollOutcome, micros};
 
 #[async_trait]

@@ -10,7 +10,7 @@ use super::target::Target;
 use crate::env::{EnvError, TrafficCounters};
 use crate::evidence::event::{FailpointHit, FaultStage, Process};
 use crate::names::serialized_name;
-pub use crate::spec::cut::{CutSpec, CutTrigger, NetworkFault, ServerRole};
+pub(crate) use crate::spec::cut::{CutSpec, CutTrigger, NetworkFault, ServerRole};
 use crate::wait::{self, PollOutcome};
 
 /// Disrupts the connections of one process, or of all, while `active` runs. Returns the traffic

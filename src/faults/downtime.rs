@@ -38,7 +38,7 @@ pub(crate) struct Outage<'a, Log> {
 
 impl<'a, Log: StageLog> Outage<'a, Log> {
     /// Takes the server down, and records its state before and after.
-    pub async fn begin(
+    pub(crate) async fn begin(
         log: Log,
         server: &'a dyn ServerControl,
         how: ShutdownMode,
@@ -51,7 +51,7 @@ impl<'a, Log: StageLog> Outage<'a, Log> {
     }
 
     /// Sends one request to the server while `downtime` runs to its end.
-    pub async fn probe_during(&self, downtime: impl Future<Output = ()>) -> ProbeResponse {
+    pub(crate) async fn probe_during(&self, downtime: impl Future<Output = ()>) -> ProbeResponse {
         let mut downtime = pin!(downtime);
         let response = tokio::select! {
             biased;
@@ -63,14 +63,14 @@ impl<'a, Log: StageLog> Outage<'a, Log> {
     }
 
     /// Starts the same container again. It may not be ready yet.
-    pub async fn end(&self, response: ProbeResponse) -> Result<(), EnvError> {
+    pub(crate) async fn end(&self, response: ProbeResponse) -> Result<(), EnvError> {
         let state = self.server.bring_back(self.how).await?;
         self.record_end(state, response);
         Ok(())
     }
 
     /// Starts another version of the server on the same data.
-    pub async fn end_as(&self, pin: &str, response: ProbeResponse) -> Result<(), EnvError> {
+    pub(crate) async fn end_as(&self, pin: &str, response: ProbeResponse) -> Result<(), EnvError> {
         let state = self.server.come_back_as(pin).await?;
         self.record_end(state, response);
         Ok(())

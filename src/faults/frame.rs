@@ -11,7 +11,7 @@ use crate::env::EnvError;
 use crate::evidence::event::{ProbeTiming, Process};
 use crate::names::event_id::event_id;
 use crate::spec::cut::ServerRole;
-pub use crate::spec::frame::{AfterFrame, FrameAction, FrameSpec};
+pub(crate) use crate::spec::frame::{AfterFrame, FrameAction, FrameSpec};
 use crate::wait::PollOutcome;
 
 #[async_trait]

@@ -9,7 +9,7 @@ use super::target::{Outcome, Target};
 use super::{Injector, stall};
 use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, FaultStage, ProbeTiming, Process};
-pub use crate::spec::freeze::FreezeSpec;
+pub(crate) use crate::spec::freeze::FreezeSpec;
 
 /// The states of the processes after SIGCONT, or why they are not running.
 pub(crate) type Thawed = Result<String, EnvError>;

@@ -24,27 +24,27 @@ pub(crate) struct Injection<'a> {
 }
 
 impl<'a> Injection<'a> {
-    pub fn new(id: &'a str, unit: &'a dyn Target) -> Self {
+    pub(crate) fn new(id: &'a str, unit: &'a dyn Target) -> Self {
         Self { id, unit }
     }
 
-    pub fn record(self, stage: FaultStage) {
+    pub(crate) fn record(self, stage: FaultStage) {
         self.unit.recorder().record(Event::Fault(FaultStep { fault: self.id.to_owned(), stage }));
     }
 
     /// Records a trigger that does not come from one process.
-    pub fn record_trigger(self, event: Option<String>) {
+    pub(crate) fn record_trigger(self, event: Option<String>) {
         self.record(FaultStage::Triggered { process: None, point: None, event });
     }
 
     /// Records that a request of this process has triggered the fault.
     #[cfg(feature = "servers")]
-    pub fn record_request(self, process: &Process, event: Option<String>) {
+    pub(crate) fn record_request(self, process: &Process, event: Option<String>) {
         self.record(FaultStage::Triggered { process: Some(process.clone()), point: None, event });
     }
 
     /// Records a failpoint trigger, and returns the state of its event before the fault.
-    pub async fn record_failpoint(
+    pub(crate) async fn record_failpoint(
         self,
         trigger: &FailpointTrigger,
         paused: &FailpointHit,
@@ -59,7 +59,7 @@ impl<'a> Injection<'a> {
     }
 
     /// Reads and records an event's effects and ACK state.
-    pub async fn record_probe(
+    pub(crate) async fn record_probe(
         self,
         when: ProbeTiming,
         handling: &FailpointHit,
@@ -70,7 +70,7 @@ impl<'a> Injection<'a> {
     }
 
     /// Records how long a process was held, and what ended that.
-    pub fn record_hold(self, process: &Process, duration: Duration, outcome: Outcome) {
+    pub(crate) fn record_hold(self, process: &Process, duration: Duration, outcome: Outcome) {
         self.record(FaultStage::Held {
             process: process.clone(),
             held_us: wait::micros(duration),
@@ -80,7 +80,7 @@ impl<'a> Injection<'a> {
     }
 
     /// Records an action on a server, and whether it took effect.
-    pub fn record_action(self, action: &str, outcome: Outcome) {
+    pub(crate) fn record_action(self, action: &str, outcome: Outcome) {
         self.record(FaultStage::Administered {
             action: action.to_owned(),
             took_effect: outcome.is_ok(),
@@ -89,19 +89,19 @@ impl<'a> Injection<'a> {
     }
 
     /// Records the proof that the fault is over, or why there is none.
-    pub fn record_healing(self, proof: Result<String, impl ToString>) {
+    pub(crate) fn record_healing(self, proof: Result<String, impl ToString>) {
         self.record(FaultStage::Healed {
             verified: proof.is_ok(),
             proof: proof.unwrap_or_else(|error| error.to_string()),
         });
     }
 
-    pub fn error(self, detail: impl std::fmt::Display) -> EnvError {
+    pub(crate) fn error(self, detail: impl std::fmt::Display) -> EnvError {
         EnvError::new(format!("fault {}", self.id), detail)
     }
 
     /// Resolves a time that may be relative to the ACK timeout.
-    pub fn duration(self, time: DurationSpec) -> Result<Duration, EnvError> {
+    pub(crate) fn duration(self, time: DurationSpec) -> Result<Duration, EnvError> {
         time.to_millis(self.unit.ack_timeout_ms()).map(Duration::from_millis).ok_or_else(|| {
             self.error(
                 "the duration is relative to the ACK timeout, which is not set: set \
@@ -111,7 +111,7 @@ impl<'a> Injection<'a> {
     }
 
     /// Polls a condition until the unit's deadline.
-    pub async fn wait_for<T, F: Future<Output = PollOutcome<T>>>(
+    pub(crate) async fn wait_for<T, F: Future<Output = PollOutcome<T>>>(
         self,
         condition: &str,
         poll: impl FnMut() -> F,
@@ -121,7 +121,7 @@ impl<'a> Injection<'a> {
 
     /// Gives the unit's processes this much time on a CPU, and lets them finish what they are
     /// computing, unless `is_over` ends the wait. Returns false if they stay busy or starved.
-    pub async fn let_run(self, duration: Duration, is_over: impl Fn() -> bool) -> bool {
+    pub(crate) async fn let_run(self, duration: Duration, is_over: impl Fn() -> bool) -> bool {
         let started = Instant::now();
         let starved_before = self.unit.starved_for();
         let deadline = started + duration + MAX_OVERRUN;
@@ -136,7 +136,7 @@ impl<'a> Injection<'a> {
     }
 
     /// Waits for the midpoint of the current phase. Without it, the fault stays unconfirmed.
-    pub async fn reaches_midpoint(self) -> bool {
+    pub(crate) async fn reaches_midpoint(self) -> bool {
         let midpoint = self.unit.phase_midpoint(self.unit.events_reached());
         let condition = format!("the phase midpoint that triggers fault {}", self.id);
         let reached = self.wait_for(&condition, || async {

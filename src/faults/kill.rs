@@ -10,8 +10,9 @@ use super::target::Target;
 use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, FaultStage, ProbeTiming, Process};
 use crate::names::Failpoint;
+pub(crate) use crate::spec::kill::EarlierAcks;
 use crate::spec::kill::SIGKILL;
-pub use crate::spec::kill::{AfterKill, EarlierAcks, KillSpec};
+pub(crate) use crate::spec::kill::{AfterKill, KillSpec};
 use crate::spec::terminate::GRACE;
 use crate::wait::{self, PollOutcome};
 

@@ -4,35 +4,35 @@
 //! fault was confirmed. Suites trigger an injector through [`Injector`], and chaos steps call the
 //! same functions.
 
-pub mod admin;
-pub mod barrier;
+pub(crate) mod admin;
+pub(crate) mod barrier;
 pub(crate) mod cluster;
-pub mod cut;
+pub(crate) mod cut;
 pub(crate) mod downtime;
 #[cfg(test)]
 pub(crate) mod fake;
-pub mod frame;
-pub mod freeze;
+pub(crate) mod frame;
+pub(crate) mod freeze;
 mod handover;
 #[cfg(feature = "servers")]
 pub(crate) mod http;
 pub(crate) mod injection;
 pub(crate) mod interaction;
-pub mod kill;
+pub(crate) mod kill;
 mod outage;
-pub mod restart;
-pub mod stall;
-pub mod swap;
-pub mod target;
+pub(crate) mod restart;
+pub(crate) mod stall;
+pub(crate) mod swap;
+pub(crate) mod target;
 pub(crate) mod terminate;
-pub mod withhold;
+pub(crate) mod withhold;
 
 use async_trait::async_trait;
 
 use self::target::Target;
 use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, Process};
-pub use crate::spec::FaultSpec;
+pub(crate) use crate::spec::FaultSpec;
 use crate::spec::chaos::ChaosSpec;
 use crate::spec::http::HttpFaultSpec;
 use crate::spec::interaction::InteractionFault;

@@ -12,7 +12,7 @@ use super::target::Target;
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
 use crate::spec::restart::general::{Restart, RestartTarget};
-pub use crate::spec::restart::{RestartSpec, ShutdownMode};
+pub(crate) use crate::spec::restart::{RestartSpec, ShutdownMode};
 use crate::wait::{self, PollOutcome};
 
 /// Longer than `replica.fetch.wait.max.ms` (500 ms). After this time, a paused follower has no open

@@ -9,7 +9,7 @@ use super::injection::{Injection, last_for};
 use super::target::{Outcome, Target};
 use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, FaultProbe, ProbeTiming};
-pub use crate::spec::stall::{StallEnd, StallSpec};
+pub(crate) use crate::spec::stall::{StallEnd, StallSpec};
 use crate::wait::{PollOutcome, WaitError};
 
 #[async_trait]

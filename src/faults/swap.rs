@@ -11,7 +11,7 @@ use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
 use crate::names::pulsar_node::PulsarNode;
 use crate::spec::cut::{NetworkFault, ServerRole};
-pub use crate::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeSide};
+pub(crate) use crate::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeSide};
 use crate::wait;
 
 #[async_trait]

@@ -201,7 +201,7 @@ pub(crate) struct SwapStep<'a> {
 
 /// Controls one server's container, and probes it without going through the proxy.
 #[async_trait]
-pub trait ServerControl: Send + Sync {
+pub(crate) trait ServerControl: Send + Sync {
     /// The container's state, as the engine reports it.
     async fn state(&self) -> Result<ContainerState, EnvError>;
     /// Stops, kills or pauses the container, and returns its new state.

@@ -9,7 +9,7 @@ use crate::brokers::BrokerError;
 use crate::env::EnvError;
 use crate::evidence::event::FaultStage;
 use crate::names::serialized_name;
-pub use crate::spec::withhold::{WithheldResource, WithholdSpec};
+pub(crate) use crate::spec::withhold::{WithheldResource, WithholdSpec};
 
 #[async_trait]
 impl Injector for WithholdSpec {

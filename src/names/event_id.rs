@@ -8,7 +8,7 @@ const INTEGER_BASE: u32 = 1_770_000_000;
 const UUID_PREFIX: &str = "e7e17000-0000-4000-8000-";
 
 /// Ordinals start at 1.
-pub fn event_id(ordinal: u32) -> String {
+pub(crate) fn event_id(ordinal: u32) -> String {
     format!("e-{ordinal:04}")
 }
 
@@ -21,16 +21,16 @@ pub(crate) fn ordinal_of(id: &str) -> Option<u32> {
     }
 }
 
-pub fn event_integer(ordinal: u32) -> String {
+pub(crate) fn event_integer(ordinal: u32) -> String {
     (INTEGER_BASE + ordinal).to_string()
 }
 
-pub fn event_uuid(ordinal: u32) -> String {
+pub(crate) fn event_uuid(ordinal: u32) -> String {
     format!("{UUID_PREFIX}{ordinal:012}")
 }
 
 /// Converts an event's integer or UUID, in PostgreSQL's text or binary format, to its text id.
-pub fn decode_event_id(value: &[u8]) -> Option<String> {
+pub(crate) fn decode_event_id(value: &[u8]) -> Option<String> {
     let ordinal = match *value {
         [a, b, c, d] | [0, 0, 0, 0, a, b, c, d] => {
             integer_ordinal(u32::from_be_bytes([a, b, c, d]))

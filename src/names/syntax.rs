@@ -5,14 +5,14 @@ pub(crate) const MAX_NAME_LENGTH: usize = 60;
 
 /// Whether an external identifier, such as a library name, is safe in a file name. It must start
 /// with a letter or digit, which rules out `..`.
-pub fn is_safe_name(text: &str) -> bool {
+pub(crate) fn is_safe_name(text: &str) -> bool {
     text.len() <= MAX_NAME_LENGTH
         && text.starts_with(|c: char| c.is_ascii_alphanumeric())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '_'))
 }
 
 /// Whether the text has the form `[HOST[:PORT]/][PATH/]NAME[:TAG][@DIGEST]`.
-pub fn is_image_reference(text: &str) -> bool {
+pub(crate) fn is_image_reference(text: &str) -> bool {
     let (reference, digest) = split_suffix(text, '@');
     let mut path: Vec<&str> = reference.split('/').collect();
     let (name, tag) = split_suffix(path.pop().unwrap_or_default(), ':');

@@ -56,7 +56,7 @@ impl PartialEq for Predicate {
 ///
 /// # Errors
 /// Returns the syntax errors, and the predicates that match no cell.
-pub fn matching_cell_ids(
+pub(crate) fn matching_cell_ids(
     plan: &Plan,
     expressions: &[String],
 ) -> Result<BTreeSet<String>, Vec<Problem>> {

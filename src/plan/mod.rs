@@ -44,9 +44,10 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use filter::matching_cell_ids;
+pub(crate) use filter::matching_cell_ids;
 use jiff::civil::Date;
-pub use request::{Request, SubjectMode, profile_scenario_ids, unused_pin_overrides};
+pub use request::{Request, SubjectMode};
+pub(crate) use request::{profile_scenario_ids, unused_pin_overrides};
 use serde::{Deserialize, Serialize};
 
 use crate::checks::{CheckSpec, ExtraEvidence, PinSubject, Scope};
@@ -66,7 +67,7 @@ pub use crate::suite::waits::ComputedWait;
 use crate::suite::{LoadedFiles, Problem, validate};
 
 /// Logical name of the redriver's subscription or group on the dead letter topic.
-pub const REDRIVER: &str = "redriver";
+pub(crate) const REDRIVER: &str = "redriver";
 
 /// Format version of `plan.json`. Readers reject any other version.
 pub const PLAN_VERSION: u32 = 2;
@@ -75,7 +76,7 @@ pub const PLAN_VERSION: u32 = 2;
 ///
 /// # Errors
 /// Returns all problems in the suite files or, if there are none, all problems in the request.
-pub fn build(loaded: &LoadedFiles, request: &Request) -> Result<Plan, Vec<Problem>> {
+pub(crate) fn build(loaded: &LoadedFiles, request: &Request) -> Result<Plan, Vec<Problem>> {
     fail_on_errors(validate(loaded))?;
     build_with_warnings(loaded, request).map(|(plan, _)| plan)
 }
@@ -108,7 +109,7 @@ pub struct Plan {
 
 impl Plan {
     /// Keeps only the cells with these ids, and the units that they need.
-    pub fn keep_cells(mut self, cell_ids: &BTreeSet<String>) -> Self {
+    pub(crate) fn keep_cells(mut self, cell_ids: &BTreeSet<String>) -> Self {
         self.cells.retain(|cell| cell_ids.contains(&cell.id));
         self.without_unused_units()
     }
@@ -248,7 +249,7 @@ impl Cell {
     }
 
     /// Ids of the units that run the consumer under test, in the order of their runs.
-    pub fn subject_ids(&self) -> impl Iterator<Item = &String> + Clone {
+    pub(crate) fn subject_ids(&self) -> impl Iterator<Item = &String> + Clone {
         let others = self.rate.iter().flat_map(|rate| &rate.others);
         std::iter::once(&self.subject).chain(others)
     }
@@ -306,7 +307,7 @@ pub struct ClientPin {
 pub struct OtherClient {
     pub client: ClientPin,
     /// Name of its worker's manifest.
-    pub manifest: String,
+    pub(crate) manifest: String,
 }
 
 /// A cell's negative control.
@@ -367,12 +368,12 @@ pub struct Unit {
 
 impl Unit {
     /// The broker and the database that the unit needs, each with its kind of lease.
-    pub fn leases(&self) -> [(ServerKey, LeaseKind); 2] {
+    pub(crate) fn leases(&self) -> [(ServerKey, LeaseKind); 2] {
         [(self.server.clone(), self.lease), (self.database.clone(), self.database_lease)]
     }
 
     /// The subscription whose consumers send events to their client's retry topic.
-    pub fn retry_topic_destination(&self) -> Option<&str> {
+    pub(crate) fn retry_topic_destination(&self) -> Option<&str> {
         if self.script().is_some_and(|script| script.uses(Action::Retry)) {
             return self.topology.destinations.keys().next().map(String::as_str);
         }
@@ -392,13 +393,13 @@ impl Unit {
     }
 
     /// Whether one of the unit's checks needs this evidence.
-    pub fn needs_evidence(&self, evidence: ExtraEvidence<'_>) -> bool {
+    pub(crate) fn needs_evidence(&self, evidence: ExtraEvidence<'_>) -> bool {
         self.checks.iter().any(|check| check.extra_evidence() == Some(evidence))
     }
 
     /// Whether a process of this worker may exit with this code: a handler rule makes it crash,
     /// or a check expects it to give up.
-    pub fn may_exit_with(&self, worker: &str, code: i32) -> bool {
+    pub(crate) fn may_exit_with(&self, worker: &str, code: i32) -> bool {
         match code {
             CRASH_EXIT_CODE => self.workers.get(worker).is_some_and(WorkerSpec::may_crash),
             FATAL_EXIT_CODE => self.needs_evidence(ExtraEvidence::End(worker)),
@@ -407,13 +408,13 @@ impl Unit {
     }
 
     /// Names of the worker manifests that the unit uses.
-    pub fn manifest_names(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn manifest_names(&self) -> impl Iterator<Item = &String> {
         let others = self.producer.iter().chain(&self.earlier).map(|other| &other.manifest);
         std::iter::once(&self.worker_manifest).chain(others)
     }
 
     /// Name of the manifest that provides this worker.
-    pub fn manifest_name_for(&self, worker: &WorkerSpec) -> &String {
+    pub(crate) fn manifest_name_for(&self, worker: &WorkerSpec) -> &String {
         let other = match worker.client {
             UpgradeSide::Old => self.earlier.as_ref(),
             UpgradeSide::New => self.producer.as_ref().filter(|_| worker.role.publishes()),

@@ -148,7 +148,7 @@ pub(super) fn unpinned_broker(broker: BrokerKind) -> Problem {
 }
 
 /// The `--pin` values that no unit of the plan uses.
-pub fn unused_pin_overrides<'r>(plan: &Plan, request: &'r Request) -> Vec<&'r str> {
+pub(crate) fn unused_pin_overrides<'r>(plan: &Plan, request: &'r Request) -> Vec<&'r str> {
     let pins = || plan.units.iter().flat_map(|unit| &unit.scope.pins);
     let is_unused = |text: &&String| {
         let text = super::images::without_image(text);
@@ -317,7 +317,7 @@ fn unknown_profile(loaded: &LoadedFiles, name: &str) -> Problem {
 }
 
 /// Ids of the scenarios in the profile with this name, or of all scenarios without a name.
-pub fn profile_scenario_ids(
+pub(crate) fn profile_scenario_ids(
     loaded: &LoadedFiles,
     name: Option<&str>,
 ) -> Result<BTreeSet<String>, Vec<Problem>> {

@@ -14,11 +14,11 @@ pub(crate) mod network;
 #[cfg(feature = "servers")]
 pub(crate) mod relay;
 mod sock_diag;
-pub mod sockets;
+pub(crate) mod sockets;
 #[cfg(feature = "servers")]
-pub mod spawner;
-pub mod tag;
+pub(crate) mod spawner;
+pub(crate) mod tag;
 #[cfg(feature = "servers")]
-pub mod tool;
+pub(crate) mod tool;
 #[cfg(feature = "servers")]
-pub mod tree;
+pub(crate) mod tree;

@@ -45,9 +45,9 @@ impl Transport {
 
 /// A connected TCP socket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Socket {
+pub(crate) struct Socket {
     pub local: SocketAddr,
-    pub remote: SocketAddr,
+    pub(crate) remote: SocketAddr,
 }
 
 /// The process that holds one end of a connection.
@@ -55,7 +55,7 @@ pub struct Socket {
 pub struct SocketOwner {
     inode: u64,
     /// The process's tag, if it is a worker or was started by one.
-    pub mark: Option<String>,
+    pub(crate) mark: Option<String>,
 }
 
 impl SocketOwner {
@@ -93,7 +93,7 @@ impl SocketOwner {
     }
 
     /// Whether the process with this id has the socket open.
-    pub fn is_process(&self, pid: u32) -> bool {
+    pub(crate) fn is_process(&self, pid: u32) -> bool {
         has_socket(pid, self.inode)
     }
 }
@@ -114,16 +114,16 @@ pub(crate) fn is_from_runner(accepted: &TcpStream) -> bool {
 
 /// A snapshot of this machine's connected TCP sockets, with their inodes.
 #[derive(Debug)]
-pub struct SocketTable(Vec<(u64, Socket)>);
+pub(crate) struct SocketTable(Vec<(u64, Socket)>);
 
 impl SocketTable {
     /// Reads the kernel's tables, which takes some milliseconds.
-    pub fn read() -> Self {
+    pub(crate) fn read() -> Self {
         Self(connected_sockets(Path::new(RUNNER), "").collect())
     }
 
     /// The sockets of one process. There are none if it has exited.
-    pub fn sockets_of(&self, pid: u32) -> Vec<Socket> {
+    pub(crate) fn sockets_of(&self, pid: u32) -> Vec<Socket> {
         #[cfg(feature = "servers")]
         if let Some(member) = processes::member(pid).filter(|member| member.container.is_isolated) {
             // The main process stands for all, so that no socket is listed twice.

@@ -43,10 +43,10 @@ pub(crate) fn withhold(secret: &str) {
 pub struct ProcessSpec {
     pub command: Vec<String>,
     /// The working directory.
-    pub folder: PathBuf,
+    pub(crate) folder: PathBuf,
     pub env: BTreeMap<String, String>,
     /// The container image in which the command runs. Without one, it runs on the host.
-    pub image: Option<String>,
+    pub(crate) image: Option<String>,
     /// Without one, it can connect to any address.
     pub(crate) network: Option<ClosedNetwork>,
 }
@@ -66,7 +66,7 @@ impl ProcessSpec {
 /// Spawns all host processes from one thread. The kernel sends the parent-death signal when the
 /// *thread* that spawned a child exits, so that thread must outlive every child.
 #[derive(Debug, Clone)]
-pub struct Spawner {
+pub(crate) struct Spawner {
     requests: mpsc::Sender<SpawnRequest>,
     /// The run's labels.
     labels: BTreeMap<String, String>,
@@ -82,7 +82,7 @@ struct SpawnRequest {
 }
 
 /// A new process and its standard streams.
-pub struct SpawnedProcess {
+pub(crate) struct SpawnedProcess {
     pub process: RunningProcess,
     pub stdin: Box<dyn io::Write + Send>,
     pub stdout: Box<dyn io::Read + Send>,
@@ -97,7 +97,7 @@ impl fmt::Debug for SpawnedProcess {
 
 /// A process that has not been reaped yet.
 #[derive(Debug)]
-pub struct RunningProcess {
+pub(crate) struct RunningProcess {
     parent: Parent,
 }
 
@@ -118,7 +118,7 @@ enum Parent {
 /// Signals one process through its pidfd or its container, and so never one that reused the pid.
 /// Sending fails once the process has been reaped.
 #[derive(Debug)]
-pub struct SignalHandle {
+pub(crate) struct SignalHandle {
     target: SignalTarget,
 }
 
@@ -130,7 +130,7 @@ enum SignalTarget {
 
 impl Spawner {
     /// Starts the spawner thread, which exits when the last clone of the spawner is dropped.
-    pub fn start() -> Result<Self, EnvError> {
+    pub(crate) fn start() -> Result<Self, EnvError> {
         close_inherited_files_on_exec();
         let file_limit = raise_open_file_limit();
         let (requests, receiver) = mpsc::channel::<SpawnRequest>();
@@ -147,7 +147,7 @@ impl Spawner {
 
     /// Assigns workers to the run with these labels, so that their containers and temporary files
     /// are removed with that run.
-    pub fn with_labels(self, labels: BTreeMap<String, String>) -> Self {
+    pub(crate) fn with_labels(self, labels: BTreeMap<String, String>) -> Self {
         Self { labels, ..self }
     }
 
@@ -166,7 +166,7 @@ impl Spawner {
     }
 
     /// Starts the program in a container if it has an image, or else in a new process group.
-    pub async fn spawn(&self, program: ProcessSpec) -> Result<SpawnedProcess, EnvError> {
+    pub(crate) async fn spawn(&self, program: ProcessSpec) -> Result<SpawnedProcess, EnvError> {
         let run = self.labels.get(run_lock::LABEL_RUN).map_or("", String::as_str);
         let tag = program.env.get(TAG_VARIABLE);
         let tag_number = tag.map(|tag| TagNumber::issue(run, tag));
@@ -292,7 +292,7 @@ impl RunningProcess {
     }
 
     /// For a process in a container, this is an id above all pids, which only ackproof knows.
-    pub fn pid(&self) -> u32 {
+    pub(crate) fn pid(&self) -> u32 {
         match &self.parent {
             Parent::Runner { child, .. } => child.id(),
             Parent::Engine { registration, .. } => registration.0.main_id(),
@@ -300,7 +300,7 @@ impl RunningProcess {
     }
 
     /// A handle that can signal the process while another task waits for it.
-    pub fn signal_handle(&self) -> io::Result<SignalHandle> {
+    pub(crate) fn signal_handle(&self) -> io::Result<SignalHandle> {
         let target = match &self.parent {
             Parent::Runner { pidfd, .. } => SignalTarget::Pidfd(pidfd.try_clone()?),
             Parent::Engine { registration, .. } => {
@@ -311,7 +311,7 @@ impl RunningProcess {
     }
 
     /// Waits until the process has exited, and reaps it.
-    pub async fn wait(self) -> io::Result<Exit> {
+    pub(crate) async fn wait(self) -> io::Result<Exit> {
         let mut child = match self.parent {
             Parent::Runner { child, .. } => child,
             Parent::Engine { exit, registration: _until_exit } => {
@@ -332,12 +332,12 @@ impl RunningProcess {
 
 impl SignalHandle {
     /// Sends SIGKILL.
-    pub fn kill(&self) -> io::Result<()> {
+    pub(crate) fn kill(&self) -> io::Result<()> {
         self.send(Signal::KILL)
     }
 
     /// Sends SIGTERM.
-    pub fn terminate(&self) -> io::Result<()> {
+    pub(crate) fn terminate(&self) -> io::Result<()> {
         self.send(Signal::TERM)
     }
 

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use crate::evidence::hashing::sha256_of;
 
 /// The environment variable that holds the tag.
-pub const TAG_VARIABLE: &str = "ACKPROOF_WORKER";
+pub(crate) const TAG_VARIABLE: &str = "ACKPROOF_WORKER";
 /// How long to wait for a process that is loading another program.
 const EXEC_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -90,7 +90,7 @@ pub(super) fn worker_pids() -> Vec<u32> {
 }
 
 /// The tag of a live process.
-pub fn tag_of(pid: u32) -> Option<String> {
+pub(crate) fn tag_of(pid: u32) -> Option<String> {
     #[cfg(feature = "servers")]
     if let Some(member) = super::container::processes::member(pid) {
         return Some(member.container.tag.clone());
@@ -146,7 +146,7 @@ fn stat_field(pid: u32, position: usize) -> Option<String> {
 }
 
 /// The ids of all visible processes.
-pub fn all_pids() -> Vec<u32> {
+pub(crate) fn all_pids() -> Vec<u32> {
     numbered_entries("/proc")
 }
 

@@ -14,12 +14,12 @@ use crate::env::EnvError;
 const ERROR_LINES: usize = 15;
 
 /// The tag for a tool's processes. It identifies the runner, so that orphans can be found later.
-pub fn process_tag(purpose: &str) -> String {
+pub(crate) fn process_tag(purpose: &str) -> String {
     format!("tool/{}/{}/{purpose}", pid_namespace(), std::process::id())
 }
 
 /// Whether this is the tag of a tool whose runner has exited.
-pub fn is_orphaned(tag: &str) -> bool {
+pub(crate) fn is_orphaned(tag: &str) -> bool {
     let mut parts = tag.splitn(4, '/');
     // A pid is meaningful only in its own namespace, and each container has a separate one.
     let is_local_tool = parts.next() == Some("tool") && parts.next() == Some(&pid_namespace());
@@ -37,14 +37,14 @@ pub(crate) fn pid_namespace() -> String {
 
 /// Runs a tool and collects its output. Every process with the tag is killed when this future
 /// completes or is dropped, as it is on Ctrl-C.
-pub async fn output(tag: String, mut command: Command) -> io::Result<Output> {
+pub(crate) async fn output(tag: String, mut command: Command) -> io::Result<Output> {
     command.env(tree::TAG_VARIABLE, &tag).kill_on_drop(true);
     let _guard = tree::KillTreeOnDrop(tag);
     command.output().await
 }
 
 /// Runs a tool that must succeed. An error starts with `context` and ends with the last output.
-pub async fn run(context: &str, tag: String, command: Command) -> Result<(), EnvError> {
+pub(crate) async fn run(context: &str, tag: String, command: Command) -> Result<(), EnvError> {
     let command_line = command_line(command.as_std());
     let output = output(tag, command)
         .await

@@ -7,14 +7,14 @@ use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 
 use super::container::processes::{self, folder_of, state_in};
 use super::listing::tagged_processes;
-pub use super::tag::TAG_VARIABLE;
+pub(crate) use super::tag::TAG_VARIABLE;
 use super::tag::{TagNumber, all_pids, tag_of};
 
 /// A tree that still grows after this many rounds is left to the next clean-up.
 const MAX_KILL_ROUNDS: u32 = 200;
 
 /// The ids of the live processes with this tag.
-pub fn members(tag: &str) -> Vec<u32> {
+pub(crate) fn members(tag: &str) -> Vec<u32> {
     if let Some(container) = processes::with_tag(tag) {
         return container.members();
     }
@@ -22,7 +22,7 @@ pub fn members(tag: &str) -> Vec<u32> {
 }
 
 /// The tags of all live processes.
-pub fn live_tags() -> BTreeSet<String> {
+pub(crate) fn live_tags() -> BTreeSet<String> {
     all_pids().into_iter().filter_map(tag_of).collect()
 }
 
@@ -30,7 +30,7 @@ pub fn live_tags() -> BTreeSet<String> {
 ///
 /// One round can miss a process that has just been forked, or whose environment is unreadable
 /// during `execve`. So it repeats until two rounds in a row find no process.
-pub fn kill(tag: &str) -> usize {
+pub(crate) fn kill(tag: &str) -> usize {
     if let Some(container) = processes::with_tag(tag) {
         return container.signal_all(Signal::KILL.as_raw());
     }
@@ -57,29 +57,29 @@ pub(crate) fn kill_run(run: &str) {
 }
 
 /// Sends SIGTERM to every process with this tag.
-pub fn terminate(tag: &str) -> usize {
+pub(crate) fn terminate(tag: &str) -> usize {
     signal_all(tag, Signal::TERM)
 }
 
 /// Sends SIGSTOP to every process with this tag.
-pub fn freeze(tag: &str) -> usize {
+pub(crate) fn freeze(tag: &str) -> usize {
     signal_all(tag, Signal::STOP)
 }
 
 /// Sends SIGCONT to every process with this tag.
-pub fn thaw(tag: &str) -> usize {
+pub(crate) fn thaw(tag: &str) -> usize {
     signal_all(tag, Signal::CONT)
 }
 
 /// The pid and the kernel's state code of each process with this tag. `T` means stopped.
-pub fn states(tag: &str) -> Vec<(u32, char)> {
+pub(crate) fn states(tag: &str) -> Vec<(u32, char)> {
     let state_of = |pid: u32| Some((pid, state_in(&folder_of(pid))?));
     members(tag).into_iter().filter_map(state_of).collect()
 }
 
 /// Kills every process with the given tag when it is dropped.
 #[derive(Debug)]
-pub struct KillTreeOnDrop(pub String);
+pub(crate) struct KillTreeOnDrop(pub String);
 
 impl Drop for KillTreeOnDrop {
     fn drop(&mut self) {

@@ -21,12 +21,12 @@ pub struct FrameInjection {
     /// The id of the fault.
     pub fault: String,
     /// The action to apply to the frame.
-    pub does: ProxyAction,
+    pub(crate) does: ProxyAction,
 }
 
 /// What the proxy does with a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ProxyAction {
+pub(crate) enum ProxyAction {
     /// Discards the frame. Later frames are forwarded.
     Drop,
     /// Forwards the frame twice.

@@ -12,14 +12,14 @@ use crate::env::private_files;
 use crate::wire::Direction;
 
 /// The environment variable that names the directory for traffic captures.
-pub const CAPTURE_DIR_VAR: &str = "ACKPROOF_WIRE";
+pub(crate) const CAPTURE_DIR_VAR: &str = "ACKPROOF_WIRE";
 
 /// One connection's capture file. Errors are only logged, so that they cannot affect the traffic.
 #[derive(Debug)]
 pub(super) struct TrafficCapture(Mutex<File>);
 
 impl TrafficCapture {
-    pub fn create_if_enabled(
+    pub(crate) fn create_if_enabled(
         protocol: impl Display,
         proxy_port: u16,
         connection_number: u64,
@@ -36,7 +36,7 @@ impl TrafficCapture {
         }
     }
 
-    pub fn record(&self, direction: Direction, bytes: &[u8]) {
+    pub(crate) fn record(&self, direction: Direction, bytes: &[u8]) {
         if bytes.is_empty() {
             return;
         }

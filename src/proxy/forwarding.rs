@@ -62,7 +62,7 @@ pub(super) struct PendingReceipt {
 }
 
 impl PendingReceipt {
-    pub fn new(injection: &FrameInjection, request: &Frame, copies: u32) -> Self {
+    pub(crate) fn new(injection: &FrameInjection, request: &Frame, copies: u32) -> Self {
         Self { injection: injection.clone(), request: request.clone(), copies }
     }
 }

@@ -25,7 +25,7 @@ pub(super) struct LateRequest {
 }
 
 impl LateRequest {
-    pub fn new(
+    pub(crate) fn new(
         server: Option<ServerKind>,
         injection: &FrameInjection,
         request: &Frame,
@@ -42,7 +42,7 @@ impl LateRequest {
     }
 
     /// The receipt has no copies if the server has closed its side in the meantime.
-    pub async fn deliver(self, mut server: Box<dyn Transport>, control: &ConnectionControl) {
+    pub(crate) async fn deliver(self, mut server: Box<dyn Transport>, control: &ConnectionControl) {
         let mut is_open = true;
         let discard_responses = async {
             let _ = copy(&mut server, &mut sink()).await;

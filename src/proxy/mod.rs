@@ -32,16 +32,17 @@ use tokio::io::copy_bidirectional_with_sizes;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-pub use self::action::{FrameInjection, ProxyAction};
-pub use self::capture::CAPTURE_DIR_VAR;
+pub use self::action::FrameInjection;
+pub(crate) use self::action::ProxyAction;
 use self::capture::TrafficCapture;
 use self::client_tags::ClientTags;
 use self::forwarding::BUFFER_BYTES;
 use self::incoming::{Client, Incoming};
 use self::login::{LoginFilter, PendingLogin};
 use self::unit_connections::ConnectionControl;
-pub use self::unit_connections::{
-    ConnectionScope, NetworkCondition, ProxyHooks, RateLimit, UnitConnections,
+pub use self::unit_connections::ProxyHooks;
+pub(crate) use self::unit_connections::{
+    ConnectionScope, NetworkCondition, RateLimit, UnitConnections,
 };
 use crate::env::EnvError;
 use crate::names::ServerKind;
@@ -170,7 +171,7 @@ impl TcpProxy {
     }
 
     /// The number of connections accepted so far.
-    pub fn connection_count(&self) -> u64 {
+    pub(crate) fn connection_count(&self) -> u64 {
         self.shared.connection_count.load(Ordering::Relaxed)
     }
 
@@ -183,7 +184,7 @@ impl TcpProxy {
     }
 
     /// Adds a unit that is registered with the proxy of another broker in the same cluster.
-    pub fn attach_unit(&self, unit: &Arc<UnitConnections>) {
+    pub(crate) fn attach_unit(&self, unit: &Arc<UnitConnections>) {
         let mut units = self.shared.units.lock();
         units.retain(|registered| registered.strong_count() > 0);
         units.push(Arc::downgrade(unit));

@@ -92,7 +92,7 @@ impl ProxyHooks for NoFaults {
 
 /// The simulated state of the network between a process and a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum NetworkCondition {
+pub(crate) enum NetworkCondition {
     /// Healthy: all traffic is forwarded.
     #[default]
     Whole,
@@ -113,16 +113,16 @@ pub enum NetworkCondition {
 
 /// A bandwidth limit for each connection and direction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct RateLimit {
+pub(crate) struct RateLimit {
     /// The most bytes per second.
     pub bytes: u32,
     /// The most bytes per write.
-    pub piece: u32,
+    pub(crate) piece: u32,
 }
 
 /// The connections that a network condition applies to: all of the unit's, or one process's.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ConnectionScope {
+pub(crate) enum ConnectionScope {
     All,
     Of(Process),
 }
@@ -238,7 +238,7 @@ impl UnitConnections {
     }
 
     /// Sets the condition of the connections in `scope`. Others keep theirs.
-    pub fn set_condition(&self, scope: ConnectionScope, condition: NetworkCondition) {
+    pub(crate) fn set_condition(&self, scope: ConnectionScope, condition: NetworkCondition) {
         self.conditions.send_modify(|conditions| conditions.set(scope, condition));
     }
 
@@ -246,7 +246,7 @@ impl UnitConnections {
         self.conditions.borrow().unit_wide == NetworkCondition::Refused
     }
 
-    pub fn traffic(&self) -> TrafficCounters {
+    pub(crate) fn traffic(&self) -> TrafficCounters {
         TrafficCounters {
             met: self.affected_connections.load(Ordering::Relaxed),
             to_workers: self.bytes_to_workers.load(Ordering::Relaxed),
@@ -275,7 +275,7 @@ pub(super) struct ConnectionControl {
 impl ConnectionControl {
     /// For a store's client that is not under test.
     #[cfg(feature = "servers")]
-    pub fn without_faults() -> Self {
+    pub(crate) fn without_faults() -> Self {
         let unit = Arc::new(UnitConnections::new(None, Box::new(NoFaults)));
         let conditions = unit.conditions.subscribe();
         Self { unit, process: NO_PROCESS, conditions }
@@ -285,15 +285,15 @@ impl ConnectionControl {
         self.conditions.borrow().get(&self.process)
     }
 
-    pub fn is_refused(&self) -> bool {
+    pub(crate) fn is_refused(&self) -> bool {
         self.condition() == NetworkCondition::Refused
     }
 
-    pub fn is_healthy(&self) -> bool {
+    pub(crate) fn is_healthy(&self) -> bool {
         self.condition() == NetworkCondition::Whole
     }
 
-    pub fn rate_limit(&self) -> Option<RateLimit> {
+    pub(crate) fn rate_limit(&self) -> Option<RateLimit> {
         match self.condition() {
             NetworkCondition::Slow(limit) => Some(limit),
             _ => None,
@@ -301,13 +301,13 @@ impl ConnectionControl {
     }
 
     /// Resets a connection that has just been accepted.
-    pub fn refuse(&self, worker: TcpStream) {
+    pub(crate) fn refuse(&self, worker: TcpStream) {
         self.count_affected();
         let _ = worker.set_zero_linger();
     }
 
     /// Waits for a condition that ends the connection, and returns it.
-    pub async fn wait_until_broken(&self) -> NetworkCondition {
+    pub(crate) async fn wait_until_broken(&self) -> NetworkCondition {
         let ends_connection = |condition| {
             matches!(
                 condition,
@@ -317,7 +317,7 @@ impl ConnectionControl {
         self.wait_for(ends_connection).await
     }
 
-    pub async fn wait_until_open(&self, direction: Direction) {
+    pub(crate) async fn wait_until_open(&self, direction: Direction) {
         let is_open = |condition| !is_blocked(condition, direction);
         if !is_open(self.condition()) {
             self.count_affected();
@@ -325,7 +325,7 @@ impl ConnectionControl {
         }
     }
 
-    pub async fn wait_until_healed(&self) {
+    pub(crate) async fn wait_until_healed(&self) {
         self.wait_for(|condition| condition == NetworkCondition::Whole).await;
     }
 
@@ -336,12 +336,12 @@ impl ConnectionControl {
         reached.map(|current| current.get(&self.process)).unwrap_or_default()
     }
 
-    pub fn server(&self) -> Option<ServerKind> {
+    pub(crate) fn server(&self) -> Option<ServerKind> {
         self.unit.server
     }
 
     /// For a broker or PostgreSQL. `None` if the unit needs no frames.
-    pub fn server_parser(&self) -> Option<SharedParser> {
+    pub(crate) fn server_parser(&self) -> Option<SharedParser> {
         let server = self.unit.server?;
         let mut kinds = self.unit.hooks.wants(server);
         if let Some(adapter) = self.unit.adapter.get() {
@@ -352,40 +352,40 @@ impl ConnectionControl {
     }
 
     /// Returns the response, if the unit's adapter has carried out the request.
-    pub async fn adapt(&self, request: &Frame, meaning: &Meaning) -> Option<Vec<u8>> {
+    pub(crate) async fn adapt(&self, request: &Frame, meaning: &Meaning) -> Option<Vec<u8>> {
         let process = (self.process != NO_PROCESS).then_some(&self.process);
         self.unit.adapter.get()?.on_request(process, request, meaning).await
     }
 
-    pub fn pending_login(&self) -> Option<PendingLogin> {
+    pub(crate) fn pending_login(&self) -> Option<PendingLogin> {
         self.unit.login_hook.get()?(Some(&self.process), None, None)
     }
 
     /// Locks the unit's event index while `action` runs.
-    pub fn with_event_index<T>(&self, action: impl FnOnce(&mut EventIndex) -> T) -> T {
+    pub(crate) fn with_event_index<T>(&self, action: impl FnOnce(&mut EventIndex) -> T) -> T {
         action(&mut self.unit.event_index.lock())
     }
 
-    pub fn report_frames(&self, direction: Direction, frames: Vec<FrameSummary>) {
+    pub(crate) fn report_frames(&self, direction: Direction, frames: Vec<FrameSummary>) {
         if let Some(server) = self.unit.server.filter(|_| !frames.is_empty()) {
             self.unit.hooks.saw(server, &self.process, direction, frames);
         }
     }
 
-    pub fn report_resources(&self, resources: Vec<Resource>) {
+    pub(crate) fn report_resources(&self, resources: Vec<Resource>) {
         for resource in resources {
             self.unit.hooks.asked_for(&self.process, resource);
         }
     }
 
-    pub fn report_settings(&self, settings: Vec<ClientSetting>) {
+    pub(crate) fn report_settings(&self, settings: Vec<ClientSetting>) {
         let Some(hook) = self.unit.setting_hook.get() else { return };
         for setting in settings {
             hook(&self.process, setting);
         }
     }
 
-    pub fn injection_for(&self, frame: &Frame, meaning: &Meaning) -> Option<FrameInjection> {
+    pub(crate) fn injection_for(&self, frame: &Frame, meaning: &Meaning) -> Option<FrameInjection> {
         let Some(server) = self.unit.server else {
             return self.unit.store_hook.as_ref()?(&self.process, frame, meaning);
         };
@@ -396,30 +396,30 @@ impl ConnectionControl {
     }
 
     /// Such a response completes no operation, so it gets no further fault.
-    pub fn report_injected_error(&self, response: &Frame, meaning: &Meaning) {
+    pub(crate) fn report_injected_error(&self, response: &Frame, meaning: &Meaning) {
         if let Some(hook) = &self.unit.store_hook {
             let failure = Meaning { operations: Vec::new(), ..meaning.clone() };
             hook(&self.process, response, &failure);
         }
     }
 
-    pub async fn hold(&self, injection: &FrameInjection, frame: &Frame) {
+    pub(crate) async fn hold(&self, injection: &FrameInjection, frame: &Frame) {
         self.unit.hooks.hold(injection, &self.process, frame).await;
     }
 
-    pub fn report_injection(&self, injection: FrameInjection, frame: &Frame, copies: u32) {
+    pub(crate) fn report_injection(&self, injection: FrameInjection, frame: &Frame, copies: u32) {
         self.unit.hooks.struck(injection, &self.process, frame, copies);
     }
 
-    pub fn count_affected(&self) {
+    pub(crate) fn count_affected(&self) {
         self.unit.affected_connections.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub fn count_throttled_bytes(&self, bytes: usize) {
+    pub(crate) fn count_throttled_bytes(&self, bytes: usize) {
         self.unit.throttled_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
     }
 
-    pub fn count_forwarded_bytes(&self, direction: Direction, bytes: usize) {
+    pub(crate) fn count_forwarded_bytes(&self, direction: Direction, bytes: usize) {
         if direction == Direction::ToWorker
             && self.conditions.borrow().is_in_last_scope(&self.process)
         {

@@ -10,7 +10,7 @@ const MAX_FINDING_CHARS: usize = 300;
 
 /// The verdict of one cell, as soon as it is known.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CellVerdict {
+pub(crate) struct CellVerdict {
     /// The number of cells that have a verdict, including this one.
     pub(crate) ordinal: usize,
     pub(crate) total: usize,

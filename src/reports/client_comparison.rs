@@ -13,7 +13,7 @@ use crate::names::{Outcome, serialized_name};
 use crate::verdict::client_behaviour::ClientBehaviour;
 
 /// Version of the JSON format.
-pub const COMPARISON_VERSION: u32 = 1;
+pub(crate) const COMPARISON_VERSION: u32 = 1;
 /// Facts that vary from run to run, and therefore never count as a difference.
 const TIMING_FACTS: [&str; 1] = ["first gap, ms"];
 

@@ -22,8 +22,8 @@ use crate::suite::vocabulary::CONTRACT_VERSION;
 use crate::verdict::command::shell_line;
 use crate::verdict::{CellReport, KnownReport, REVISION, RateReport, RunReport};
 
-pub const CONFORMANCE_FILE: &str = "conformance.yaml";
-pub const CONFORMANCE_VERSION: u32 = 1;
+pub(crate) const CONFORMANCE_FILE: &str = "conformance.yaml";
+pub(crate) const CONFORMANCE_VERSION: u32 = 1;
 /// Options that make a run skip scenarios.
 const SUBSET_OPTIONS: [&str; 4] = ["--filter", "--shard", "--without", "--only-controls"];
 /// Profiles that have every core scenario.
@@ -34,20 +34,20 @@ const FULL_PROFILES: [&str; 3] = ["core", "extended", "all"];
 #[schemars(deny_unknown_fields, transform = coverage::add_to_schema)]
 pub struct Conformance {
     pub version: u32,
-    pub implementation: Implementation,
+    pub(crate) implementation: Implementation,
     pub run: TestedRun,
     /// Reported versions, keyed as `server kafka` or `client rdkafka`, and the images used.
     pub versions: BTreeMap<String, BTreeSet<String>>,
     /// Version of the delivery contract.
-    pub contract: u32,
+    pub(crate) contract: u32,
     /// Clauses of the delivery contract that an official cell passed and no cell violated.
     pub clauses: BTreeSet<String>,
     pub levels: BTreeMap<Level, LevelReport>,
     /// Expected losses that were observed, by cell.
-    pub hazards: BTreeMap<String, String>,
+    pub(crate) hazards: BTreeMap<String, String>,
     pub known: Vec<KnownReport>,
     /// Pass rates of repeated scenarios, by cell.
-    pub rates: BTreeMap<String, RateReport>,
+    pub(crate) rates: BTreeMap<String, RateReport>,
     pub evidence: Evidence,
 }
 
@@ -55,12 +55,12 @@ pub struct Conformance {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Implementation {
-    pub organization: String,
+    pub(crate) organization: String,
     pub project: String,
     pub url: String,
     /// A release version. A branch name is not accepted, because its content changes.
     pub version: String,
-    pub contact: String,
+    pub(crate) contact: String,
 }
 
 /// The run that produced the results.
@@ -87,10 +87,10 @@ pub struct TestedRun {
 pub struct LevelReport {
     pub result: LevelResult,
     pub counts: LevelCounts,
-    pub passed: BTreeSet<String>,
-    pub failed: BTreeMap<String, String>,
+    pub(crate) passed: BTreeSet<String>,
+    pub(crate) failed: BTreeMap<String, String>,
     /// Cells that were inconclusive or had a known deviation.
-    pub skipped: BTreeMap<String, String>,
+    pub(crate) skipped: BTreeMap<String, String>,
     pub unsupported: BTreeMap<String, String>,
 }
 
@@ -98,9 +98,9 @@ pub struct LevelReport {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LevelCounts {
-    pub passed: usize,
-    pub failed: usize,
-    pub skipped: usize,
+    pub(crate) passed: usize,
+    pub(crate) failed: usize,
+    pub(crate) skipped: usize,
     pub unsupported: usize,
 }
 
@@ -142,7 +142,7 @@ impl Implementation {
 
 impl Conformance {
     /// Without the plan itself, only a run of the unchanged shipped suites can be a success.
-    pub fn from_report(
+    pub(crate) fn from_report(
         report: &RunReport,
         plan_sha256: &str,
         implementation: Implementation,
@@ -297,7 +297,7 @@ impl LevelReport {
 }
 
 /// A Markdown table with one column per report, in the given order. It does not rank them.
-pub fn comparison_table(reports: &[Conformance]) -> String {
+pub(crate) fn comparison_table(reports: &[Conformance]) -> String {
     table_with_rows(reports, Vec::new())
 }
 

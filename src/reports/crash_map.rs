@@ -6,7 +6,7 @@ use crate::names::Outcome;
 use crate::plan::{CrashPoint, FrameSide};
 use crate::verdict::crash_map::{CrashMap, CrashRow, CrashWindow, Harm};
 
-pub const HEADINGS: [&str; 8] = [
+pub(crate) const HEADINGS: [&str; 8] = [
     "crash point",
     "lost",
     "duplicate effect",
@@ -20,7 +20,7 @@ const HARM_COLUMNS: [Harm; 5] =
     [Harm::Lost, Harm::DuplicateEffect, Harm::DuplicateDelivery, Harm::Conflict, Harm::Stuck];
 
 /// The table without its header.
-pub fn rows(map: &CrashMap) -> Vec<[String; 8]> {
+pub(crate) fn rows(map: &CrashMap) -> Vec<[String; 8]> {
     map.rows.iter().map(format_row).collect()
 }
 
@@ -51,7 +51,7 @@ fn format_milliseconds(us: u64) -> String {
 }
 
 /// One sentence for each window in which a crash does harm, and a count of the missing verdicts.
-pub fn sentences(map: &CrashMap) -> Vec<String> {
+pub(crate) fn sentences(map: &CrashMap) -> Vec<String> {
     let mut sentences: Vec<String> = map.windows.iter().map(describe_window).collect();
     let total = map.rows.len();
     let tested = map.rows.iter().filter(|row| has_verdict(row)).count();

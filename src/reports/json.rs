@@ -65,14 +65,14 @@ pub struct RunPart {
     pub command: Vec<String>,
     pub profile: String,
     pub seed: u64,
-    pub host: Host,
+    pub(crate) host: Host,
     pub duration_ms: u64,
     pub cancelled: bool,
     /// The cell whose failure stopped the run, with `--fail-fast`.
     pub stopped_after: Option<String>,
     pub strict: bool,
     /// The skipped cells, if the run covered only a part of its profile.
-    pub left_out: Vec<LeftOutPart>,
+    pub(crate) left_out: Vec<LeftOutPart>,
     pub suite_hash: String,
     pub root_hash: String,
     pub servers: Vec<ServerRun>,
@@ -82,7 +82,7 @@ pub struct RunPart {
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct LeftOutPart {
+pub(crate) struct LeftOutPart {
     /// The value of `--without`, or the missing shard.
     pub word: String,
     pub cells: Vec<String>,
@@ -93,13 +93,13 @@ pub struct LeftOutPart {
 pub struct CellPart {
     pub id: String,
     pub scenario: String,
-    pub title: String,
+    pub(crate) title: String,
     pub about: String,
     pub property: String,
     /// The values of the scenario's variables and matrix axes.
     pub values: BTreeMap<String, String>,
     pub clauses: Vec<String>,
-    pub level: Level,
+    pub(crate) level: Level,
     pub broker: BrokerPart,
     pub database: DatabasePart,
     pub client: ClientPart,
@@ -133,34 +133,34 @@ pub struct CellPart {
 pub struct BrokerPart {
     pub name: BrokerKind,
     pub pin: String,
-    pub attested: Option<String>,
+    pub(crate) attested: Option<String>,
     /// Null if no server was started for this pin (an existing cluster, or an unsupported cell).
-    pub digest: Option<String>,
+    pub(crate) digest: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DatabasePart {
     pub pin: String,
-    pub attested: Option<String>,
-    pub digest: Option<String>,
+    pub(crate) attested: Option<String>,
+    pub(crate) digest: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClientPart {
     /// The client library.
-    pub family: String,
+    pub(crate) family: String,
     pub pin: String,
-    pub attested: Option<String>,
+    pub(crate) attested: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WorkerPart {
     pub name: String,
-    pub pattern: String,
-    pub dead_letter_mode: Option<String>,
+    pub(crate) pattern: String,
+    pub(crate) dead_letter_mode: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -192,7 +192,7 @@ pub struct ControlPart {
 #[serde(deny_unknown_fields)]
 pub struct WaitPart {
     /// The reason for the wait.
-    pub what: String,
+    pub(crate) what: String,
     pub ms: u64,
 }
 
@@ -220,7 +220,7 @@ pub(crate) fn to_value(document: &Document, service: Option<&Value>) -> Value {
 }
 
 /// Indented JSON with a final line feed. Characters that are unsafe in a terminal are escaped.
-pub fn to_pretty_string(value: &impl Serialize) -> io::Result<String> {
+pub(crate) fn to_pretty_string(value: &impl Serialize) -> io::Result<String> {
     let json = serde_json::to_string_pretty(value)?;
     let mut escaped = String::with_capacity(json.len());
     for c in json.chars() {

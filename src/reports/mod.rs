@@ -16,21 +16,21 @@ mod broker_errors;
 pub(crate) mod cell_progress;
 pub(crate) mod checksum;
 pub(crate) mod ci_log;
-pub mod client_comparison;
+pub(crate) mod client_comparison;
 pub(crate) mod command_result;
-pub mod conformance;
-pub mod console;
+pub(crate) mod conformance;
+pub(crate) mod console;
 mod control_kinds;
 mod crash_map;
-pub mod diff;
-pub mod html;
-pub mod json;
-pub mod junit;
-pub mod logs;
+pub(crate) mod diff;
+pub(crate) mod html;
+pub(crate) mod json;
+pub(crate) mod junit;
+pub(crate) mod logs;
 mod long_runs;
-pub mod markdown;
+pub(crate) mod markdown;
 mod notices;
-pub mod progress;
+pub(crate) mod progress;
 pub(crate) mod server_config;
 pub(crate) mod service;
 mod service_details;
@@ -43,10 +43,10 @@ mod wording;
 
 pub(crate) use wording::early_end_reason;
 
-pub const JUNIT_FILE: &str = "junit.xml";
-pub const JSON_FILE: &str = "report.json";
-pub const SUMMARY_FILE: &str = "summary.md";
-pub const HTML_FILE: &str = "index.html";
+pub(crate) const JUNIT_FILE: &str = "junit.xml";
+pub(crate) const JSON_FILE: &str = "report.json";
+pub(crate) const SUMMARY_FILE: &str = "summary.md";
+pub(crate) const HTML_FILE: &str = "index.html";
 
 /// What the evidence shows beyond a [`RunReport`].
 #[derive(Debug)]
@@ -92,7 +92,7 @@ const FORMATS: [(&str, Renderer); 4] = [
 ];
 
 /// The names of the report files in the output directory.
-pub fn file_names() -> impl Iterator<Item = &'static str> {
+pub(crate) fn file_names() -> impl Iterator<Item = &'static str> {
     FORMATS.iter().map(|(name, _)| *name)
 }
 
@@ -141,7 +141,7 @@ pub(crate) fn write_all_with(
 
 /// Writes `dir/name` through a temporary file and a rename, so that it is never half written, even
 /// after a crash. On an error, the temporary file is removed.
-pub fn write_atomically(dir: &Path, name: &str, text: &str) -> io::Result<()> {
+pub(crate) fn write_atomically(dir: &Path, name: &str, text: &str) -> io::Result<()> {
     let partial = dir.join(format!(".{name}.partial"));
     let result = write_and_sync(&partial, text).and_then(|()| fs::rename(&partial, dir.join(name)));
     if result.is_err() {

@@ -33,7 +33,7 @@ const OVERALL_TEMPLATE_WITHOUT_ETA: &str = "{percent}% done, {wide_msg}\n{wide_b
 
 /// A step of the run that is shown to the user as it happens.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ProgressEvent {
+pub(crate) enum ProgressEvent {
     /// Sent again when a second stage extends the plan. The numbers are for the whole run.
     PlanReady {
         cells: usize,
@@ -91,7 +91,7 @@ pub enum ProgressEvent {
 
 /// How the recording of a unit ended. This is not a verdict.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum UnitEnding {
+pub(crate) enum UnitEnding {
     /// The history is sealed.
     Recorded,
     /// The runner met an error, with this message.
@@ -101,7 +101,7 @@ pub enum UnitEnding {
 
 impl ProgressEvent {
     /// The event as one line, with secrets redacted and control characters escaped.
-    pub fn line(&self) -> String {
+    pub(crate) fn line(&self) -> String {
         let escape = |value: &str| text::escape_line_max(&redact(value), MAX_VALUE_CHARS);
         match self {
             Self::PlanReady { cells, units } => format!(
@@ -165,7 +165,7 @@ impl ProgressEvent {
 }
 
 /// Displays progress events. The tasks of a run share it by reference.
-pub struct Progress {
+pub(crate) struct Progress {
     output: Mutex<ProgressOutput>,
 }
 
@@ -178,7 +178,7 @@ enum ProgressOutput {
 
 impl Progress {
     /// Progress bars if standard error is a terminal, and plain lines otherwise.
-    pub fn on_stderr() -> Self {
+    pub(crate) fn on_stderr() -> Self {
         if io::stderr().is_terminal() {
             let bars = TerminalBars::new(MultiProgress::new(), Style::for_stream(&io::stderr()));
             Self::new(ProgressOutput::Terminal(bars))
@@ -192,11 +192,11 @@ impl Progress {
         Self::new(ProgressOutput::MainEvents(writer))
     }
 
-    pub fn quiet() -> Self {
+    pub(crate) fn quiet() -> Self {
         Self::new(ProgressOutput::Quiet)
     }
 
-    pub fn lines_to(writer: Box<dyn Write + Send>) -> Self {
+    pub(crate) fn lines_to(writer: Box<dyn Write + Send>) -> Self {
         Self::new(ProgressOutput::LinePerEvent(writer))
     }
 
@@ -205,7 +205,7 @@ impl Progress {
     }
 
     /// Shows one event. Write errors are ignored: progress is not evidence and must not fail a run.
-    pub fn show(&self, event: &ProgressEvent) {
+    pub(crate) fn show(&self, event: &ProgressEvent) {
         self.show_as(event, Some(event.line()));
     }
 
@@ -234,7 +234,7 @@ impl Progress {
     }
 
     /// Clears the progress bars, before the results are printed.
-    pub fn finish(&self) {
+    pub(crate) fn finish(&self) {
         if let ProgressOutput::Terminal(bars) = &mut *self.lock() {
             bars.spinners.clear();
             bars.overall.finish_and_clear();

@@ -8,7 +8,7 @@ const LOG_INTERVAL_S: u64 = 15;
 
 /// A unit's progress, sent once a second.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct UnitStatus {
+pub(crate) struct UnitStatus {
     pub(crate) elapsed_s: u64,
     pub(crate) delivered: u64,
     /// The total number of events in the workload.

@@ -4,9 +4,9 @@
 use std::fmt::Write;
 
 /// The limit for a one-line value, such as a table cell or an attribute.
-pub const MAX_LINE_CHARS: usize = 1_000;
+pub(crate) const MAX_LINE_CHARS: usize = 1_000;
 /// The limit for multi-line text, such as the body of a failure.
-pub const MAX_BLOCK_CHARS: usize = 16_000;
+pub(crate) const MAX_BLOCK_CHARS: usize = 16_000;
 /// About the length of the truncation notice. Cutting fewer characters would save nothing.
 const NOTICE_CHARS: usize = 24;
 
@@ -20,12 +20,12 @@ pub(super) fn escape_short(text: &str) -> String {
 }
 
 /// Makes the text one line: line breaks and tabs become `\n`, `\r` and `\t`.
-pub fn escape_line_max(text: &str, max_chars: usize) -> String {
+pub(crate) fn escape_line_max(text: &str, max_chars: usize) -> String {
     escape(text, max_chars, needs_escape)
 }
 
 /// Escapes multi-line text, and keeps its line feeds.
-pub fn escape_block(text: &str, max_chars: usize) -> String {
+pub(crate) fn escape_block(text: &str, max_chars: usize) -> String {
     escape(text, max_chars, |c| c != '\n' && needs_escape(c))
 }
 

@@ -18,10 +18,10 @@ use crate::verdict::{
 };
 
 /// A list names this many events and counts the rest.
-pub const MAX_NAMED_EVENTS: usize = 20;
+pub(crate) const MAX_NAMED_EVENTS: usize = 20;
 
 /// `e-0001, e-0002 and 3 more`, or `none`.
-pub fn event_list(ids: &BTreeSet<String>) -> String {
+pub(crate) fn event_list(ids: &BTreeSet<String>) -> String {
     if ids.is_empty() {
         return String::from("none");
     }
@@ -37,14 +37,14 @@ pub fn event_list(ids: &BTreeSet<String>) -> String {
 }
 
 /// A cell's lost, duplicated or reordered events. `none` needs a conclusive cell.
-pub fn affected_events(cell: &CellReport, ids: &BTreeSet<String>) -> String {
+pub(crate) fn affected_events(cell: &CellReport, ids: &BTreeSet<String>) -> String {
     if was_interrupted(cell) || (ids.is_empty() && !is_conclusive(cell)) {
         return String::from("not decided");
     }
     event_list(ids)
 }
 
-pub fn is_conclusive(cell: &CellReport) -> bool {
+pub(crate) fn is_conclusive(cell: &CellReport) -> bool {
     !matches!(cell.outcome, Outcome::Inconclusive | Outcome::Unsupported)
 }
 
@@ -53,7 +53,7 @@ pub(super) fn is_problem(cell: &CellReport) -> bool {
 }
 
 /// The events that are missing at the end of an interrupted scenario were not lost.
-pub fn was_interrupted(cell: &CellReport) -> bool {
+pub(crate) fn was_interrupted(cell: &CellReport) -> bool {
     cell.cause == Some(Cause::Cancelled)
 }
 
@@ -92,7 +92,7 @@ pub(super) fn service_headline(report: &RunReport) -> &'static str {
 }
 
 /// The worst result of the run, in a few words.
-pub fn headline(report: &RunReport) -> &'static str {
+pub(crate) fn headline(report: &RunReport) -> &'static str {
     let summary = &report.summary;
     if ran_only_controls(report) {
         if summary.fail > 0 && summary.fail == supported_cell_count(report) {
@@ -116,12 +116,12 @@ pub fn headline(report: &RunReport) -> &'static str {
 }
 
 /// Whether the negative controls ran as the subjects (`--only-controls`).
-pub fn ran_only_controls(report: &RunReport) -> bool {
+pub(crate) fn ran_only_controls(report: &RunReport) -> bool {
     !report.cells.is_empty() && report.cells.iter().all(|cell| cell.only_control)
 }
 
 /// `without java (3 cells skipped)`, if the run covered only a part of its profile.
-pub fn skipped_cells(report: &RunReport) -> Option<String> {
+pub(crate) fn skipped_cells(report: &RunReport) -> Option<String> {
     let mut parts = Vec::new();
     for entry in &report.run.left_out {
         let name = escape_short(&entry.word);
@@ -135,7 +135,7 @@ pub fn skipped_cells(report: &RunReport) -> Option<String> {
     (!parts.is_empty()).then(|| parts.join(", "))
 }
 
-pub fn early_end_reason(report: &RunReport) -> Option<String> {
+pub(crate) fn early_end_reason(report: &RunReport) -> Option<String> {
     let mut reasons = Vec::new();
     if let Some(cell_id) = &report.run.stopped_after {
         reasons.push(format!("stopped starting units after {} failed", escape_line(cell_id)));
@@ -147,12 +147,12 @@ pub fn early_end_reason(report: &RunReport) -> Option<String> {
 }
 
 /// An empty or wholly unsupported run is not a success, although none of its cells failed.
-pub fn has_no_supported_cell(report: &RunReport) -> bool {
+pub(crate) fn has_no_supported_cell(report: &RunReport) -> bool {
     report.summary.cells == report.summary.unsupported
 }
 
 /// `10 (ledger)`, or `not observed`. Programs read this value, so the source has its JSON name.
-pub fn count_with_source(count: Option<SourcedCount>) -> String {
+pub(crate) fn count_with_source(count: Option<SourcedCount>) -> String {
     match count {
         Some(SourcedCount { value, grade }) => format!("{value} ({grade})"),
         None => String::from("not observed"),
@@ -160,12 +160,12 @@ pub fn count_with_source(count: Option<SourcedCount>) -> String {
 }
 
 /// `12`, or `-` if the count was not observed.
-pub fn count_or_dash(count: Option<SourcedCount>) -> String {
+pub(crate) fn count_or_dash(count: Option<SourcedCount>) -> String {
     count.map_or_else(|| String::from("-"), |count| count.value.to_string())
 }
 
 /// All counts, with the names and in the order of `report.json`.
-pub fn named_counts(counts: &Counts) -> [(&'static str, Option<SourcedCount>); 12] {
+pub(crate) fn named_counts(counts: &Counts) -> [(&'static str, Option<SourcedCount>); 12] {
     let Counts {
         published,
         confirmed,
@@ -197,7 +197,7 @@ pub fn named_counts(counts: &Counts) -> [(&'static str, Option<SourcedCount>); 1
 }
 
 /// All durations, with the names and in the order of `report.json`.
-pub fn named_durations(durations: &Durations) -> [(&'static str, Option<u64>); 6] {
+pub(crate) fn named_durations(durations: &Durations) -> [(&'static str, Option<u64>); 6] {
     [
         ("retry_ms", durations.retry_ms),
         ("dlq_ms", durations.dlq_ms),
@@ -209,7 +209,7 @@ pub fn named_durations(durations: &Durations) -> [(&'static str, Option<u64>); 6
 }
 
 /// `4.3.1, attested 4.3.1`, or `4.3.1, not attested` if no version was reported at run time.
-pub fn describe_pin(pin: &str, reported_version: Option<&str>) -> String {
+pub(crate) fn describe_pin(pin: &str, reported_version: Option<&str>) -> String {
     let pin = escape_short(pin);
     match reported_version {
         Some(version) => format!("{pin}, attested {}", escape_short(version)),
@@ -218,26 +218,26 @@ pub fn describe_pin(pin: &str, reported_version: Option<&str>) -> String {
 }
 
 /// `pulsar 4.2.4, attested 4.2.4`.
-pub fn broker_version(cell: &CellReport) -> String {
+pub(crate) fn broker_version(cell: &CellReport) -> String {
     let versions = describe_pin(&cell.server_pin, cell.server_attested.as_deref());
     format!("{} {versions}", cell.broker)
 }
 
 /// `pulsar-client 4.2.4, attested 4.2.4`.
-pub fn client_version(cell: &CellReport) -> String {
+pub(crate) fn client_version(cell: &CellReport) -> String {
     let versions = describe_pin(&cell.client.version, cell.client_attested.as_deref());
     format!("{} {versions}", escape_short(&cell.client.library))
 }
 
 /// `postgres 17, attested 17.5`, or `no database` for a script.
-pub fn database_version(cell: &CellReport) -> String {
+pub(crate) fn database_version(cell: &CellReport) -> String {
     if cell.database_pin.is_empty() {
         return String::from("no database");
     }
     format!("postgres {}", describe_pin(&cell.database_pin, cell.database_attested.as_deref()))
 }
 
-pub fn receipt(fault: &FaultReport) -> String {
+pub(crate) fn receipt(fault: &FaultReport) -> String {
     let injected = if fault.landed { "injection confirmed" } else { "injection NOT confirmed" };
     let healed = match fault.healed {
         Some(true) => ", healed",
@@ -249,7 +249,7 @@ pub fn receipt(fault: &FaultReport) -> String {
 }
 
 /// `2/3` if two of the cell's three negative controls were caught, or `-` if it has none.
-pub fn controls_caught(cell: &CellReport) -> String {
+pub(crate) fn controls_caught(cell: &CellReport) -> String {
     if cell.controls.is_empty() {
         return String::from("-");
     }
@@ -258,7 +258,7 @@ pub fn controls_caught(cell: &CellReport) -> String {
 }
 
 /// `2/3`. A control that several cells share counts once.
-pub fn controls_caught_in_run(report: &RunReport) -> String {
+pub(crate) fn controls_caught_in_run(report: &RunReport) -> String {
     let summary = &report.summary;
     if ran_only_controls(report) {
         // Each cell is a control, so a failure means that it was caught.
@@ -271,7 +271,7 @@ fn supported_cell_count(report: &RunReport) -> u64 {
     report.summary.cells - report.summary.unsupported
 }
 
-pub fn known_deviation(issue: &KnownReport) -> String {
+pub(crate) fn known_deviation(issue: &KnownReport) -> String {
     let KnownReport { check, of, versions, version, reason, url, expires, occurs, status } = issue;
     let status = match status {
         KnownStatus::Shown => "was observed",
@@ -287,7 +287,7 @@ pub fn known_deviation(issue: &KnownReport) -> String {
     ))
 }
 
-pub fn expectation(expected: &ExpectationReport) -> String {
+pub(crate) fn expectation(expected: &ExpectationReport) -> String {
     let ExpectationReport { check, of, versions } = expected;
     escape_line(&format!("{check} uses the expectation for {of} {versions}"))
 }
@@ -300,7 +300,7 @@ pub(super) fn variable_values(cell: &CellReport) -> Option<String> {
 }
 
 /// The failed findings, then the inconclusive ones.
-pub fn problem_findings(cell: &CellReport) -> Vec<&Finding> {
+pub(crate) fn problem_findings(cell: &CellReport) -> Vec<&Finding> {
     let mut findings: Vec<_> = notices::deciding_findings(cell).collect();
     findings.retain(|finding| finding.result != FindingResult::Holds);
     findings.sort_by_key(|finding| finding.result);
@@ -308,12 +308,12 @@ pub fn problem_findings(cell: &CellReport) -> Vec<&Finding> {
 }
 
 /// The expected loss if one was observed, or else the reason for the outcome.
-pub fn reason(cell: &CellReport) -> &str {
+pub(crate) fn reason(cell: &CellReport) -> &str {
     cell.hazard_shown.as_deref().unwrap_or(&cell.reason)
 }
 
 /// `pass`, or `inconclusive: fault_not_landed`.
-pub fn outcome_label(cell: &CellReport) -> String {
+pub(crate) fn outcome_label(cell: &CellReport) -> String {
     match (cell.outcome, cell.cause) {
         (Outcome::Inconclusive, Some(cause)) => format!("inconclusive: {cause}"),
         _ => cell.outcome.to_string(),
@@ -322,7 +322,7 @@ pub fn outcome_label(cell: &CellReport) -> String {
 
 /// Groups the cells that are inconclusive for the same reason. Every other cell is its own group.
 /// The groups are in the order of their first cells.
-pub fn group_by_reason(report: &RunReport) -> Vec<Vec<&CellReport>> {
+pub(crate) fn group_by_reason(report: &RunReport) -> Vec<Vec<&CellReport>> {
     group_cells(&Vec::from_iter(&report.cells), &|first, cell| {
         cell.outcome == Outcome::Inconclusive
             && (first.outcome, first.cause, &first.reason)
@@ -359,7 +359,7 @@ fn opening_lines(cell: &CellReport) -> Vec<String> {
 }
 
 /// One explanation for cells that are inconclusive for the same reason.
-pub fn group_explanation(first: &CellReport, cells: &[&CellReport]) -> String {
+pub(crate) fn group_explanation(first: &CellReport, cells: &[&CellReport]) -> String {
     let mut lines = opening_lines(first);
     let ids: BTreeSet<String> = cells.iter().map(|cell| cell.id.clone()).collect();
     lines.push(format!("cells: {}", event_list(&ids)));
@@ -428,7 +428,7 @@ pub(super) fn result_label(result: FindingResult) -> &'static str {
     }
 }
 
-pub fn finding_lines(finding: &Finding) -> [String; 4] {
+pub(crate) fn finding_lines(finding: &Finding) -> [String; 4] {
     let check = escape_short(&finding.check);
     let result = result_label(finding.result);
     let examined = finding.examined;
@@ -443,11 +443,11 @@ pub fn finding_lines(finding: &Finding) -> [String; 4] {
 }
 
 /// The part of a cell id that names a control or repetition, such as `~no-inbox` or `#2`, if any.
-pub fn variant_suffix(cell_id: &str) -> &str {
+pub(crate) fn variant_suffix(cell_id: &str) -> &str {
     CellId::parse(cell_id).variant
 }
 
 /// `12.3 s`.
-pub fn format_seconds(ms: u64) -> String {
+pub(crate) fn format_seconds(ms: u64) -> String {
     format!("{}.{} s", ms / 1000, ms % 1000 / 100)
 }

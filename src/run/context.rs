@@ -50,21 +50,21 @@ const SERVER_PORTS: [u16; 3] = [5432, 6650, 9092];
 
 /// A built worker, with the capabilities that its manifest lists for the unit's broker.
 #[derive(Debug, Clone)]
-pub struct WorkerBuild {
+pub(crate) struct WorkerBuild {
     pub program: ProcessSpec,
     pub capabilities: BTreeSet<String>,
 }
 
 /// The resources and state of a running unit. Faults use it through the traits in `faults::target`.
-pub struct UnitContext {
+pub(crate) struct UnitContext {
     /// The unit as it was planned.
     pub unit: Unit,
     /// A short id such as `u003`, which is unique in the run and valid in any name.
-    pub short: String,
+    pub(crate) short: String,
     /// The tag that identifies the unit's processes. It contains the run id and the short id.
-    pub mark: String,
+    pub(crate) mark: String,
     /// Writes the unit's history.
-    pub recorder: Recorder,
+    pub(crate) recorder: Recorder,
     /// The broker's server.
     pub server: Arc<Server>,
     /// The PostgreSQL server.
@@ -74,25 +74,25 @@ pub struct UnitContext {
     /// The names of the unit's topics and groups.
     pub names: UnitNames,
     /// The runner's own connection to the unit's schema or database.
-    pub ledger: UnitDatabase,
+    pub(crate) ledger: UnitDatabase,
     /// The fake payment provider, if the scenario has one.
     pub provider: Option<PaymentProvider>,
     /// The built workers, by manifest name.
-    pub hired: BTreeMap<String, WorkerBuild>,
+    pub(crate) hired: BTreeMap<String, WorkerBuild>,
     /// Starts the unit's processes.
-    pub spawner: Spawner,
+    pub(crate) spawner: Spawner,
     /// The progress of the unit's processes, events and faults.
-    pub board: UnitProgress,
+    pub(crate) board: UnitProgress,
     /// The folder for the logs of the unit's processes.
-    pub logs: PathBuf,
+    pub(crate) logs: PathBuf,
     /// Sends progress events to the terminal.
-    pub notices: ProgressSender,
+    pub(crate) notices: ProgressSender,
     /// Sends the workers' messages to the dispatcher.
-    pub said: UnboundedSender<WorkerMessage>,
+    pub(crate) said: UnboundedSender<WorkerMessage>,
     /// The time limit of the scenario, which progress extends.
-    pub deadline: Deadline,
+    pub(crate) deadline: Deadline,
     /// Every process that was started, including those that have exited.
-    pub live: Mutex<BTreeMap<Process, Arc<LiveWorker>>>,
+    pub(crate) live: Mutex<BTreeMap<Process, Arc<LiveWorker>>>,
     /// The unit's proxied connections. If it needs them, they are set before any worker starts.
     pub lanes: OnceLock<UnitProxies>,
     /// Background tasks, such as fault injections, that run in parallel with the phases.
@@ -185,14 +185,14 @@ impl UnitContext {
     }
 
     /// The scenario's topics, in the order in which they are read.
-    pub fn topics(&self) -> Vec<TopicRole> {
+    pub(crate) fn topics(&self) -> Vec<TopicRole> {
         let dlq = self.unit.topology.dead_letter.is_some().then_some(TopicRole::DeadLetter);
         let retry_topic = self.unit.retry_topic_destination().map(|_| TopicRole::Retry);
         [TopicRole::Source].into_iter().chain(dlq).chain(retry_topic).collect()
     }
 
     /// The destination whose consumers use the retry topic, and its subscription on the broker.
-    pub fn retry_destination(&self) -> Option<(String, String)> {
+    pub(crate) fn retry_destination(&self) -> Option<(String, String)> {
         let destination = self.unit.retry_topic_destination()?;
         let subscription = self.names.destinations.get(destination)?;
         Some((destination.to_owned(), subscription.clone()))
@@ -208,7 +208,7 @@ impl UnitContext {
     }
 
     /// Starts a background task, which is aborted when the unit ends.
-    pub fn spawn<F>(self: &Arc<Self>, task: impl FnOnce(Arc<Self>) -> F)
+    pub(crate) fn spawn<F>(self: &Arc<Self>, task: impl FnOnce(Arc<Self>) -> F)
     where
         F: Future<Output = ()> + Send + 'static,
     {
@@ -228,13 +228,13 @@ impl UnitContext {
     }
 
     /// Aborts the background tasks, which would otherwise keep the context alive forever.
-    pub fn abort_tasks(&self) {
+    pub(crate) fn abort_tasks(&self) {
         self.progress().has_ended.send_replace(true);
         drop(std::mem::take(&mut *self.strikes.lock().unwrap_or_else(PoisonError::into_inner)));
     }
 
     /// Records how many connections of each worker go through a proxy, and which ones do not.
-    pub fn record_sockets_of(&self, workers: &[Arc<LiveWorker>], reason: &str) {
+    pub(crate) fn record_sockets_of(&self, workers: &[Arc<LiveWorker>], reason: &str) {
         let nodes = self.server.nodes.iter().chain(&self.database.nodes);
         let mut proxy_ports: Vec<u16> = nodes.clone().flat_map(|node| node.proxy_ports()).collect();
         for program in self.unit.programs() {
@@ -273,16 +273,16 @@ impl UnitContext {
     }
 
     /// A process that was started, even if it has exited.
-    pub fn started_process(&self, process: &Process) -> Option<Arc<LiveWorker>> {
+    pub(crate) fn started_process(&self, process: &Process) -> Option<Arc<LiveWorker>> {
         self.lock_processes().get(process).cloned()
     }
 
-    pub fn started_processes(&self) -> Vec<Arc<LiveWorker>> {
+    pub(crate) fn started_processes(&self) -> Vec<Arc<LiveWorker>> {
         self.lock_processes().values().cloned().collect()
     }
 
     /// The processes that have not been reaped yet.
-    pub fn running_processes(&self) -> Vec<Arc<LiveWorker>> {
+    pub(crate) fn running_processes(&self) -> Vec<Arc<LiveWorker>> {
         let is_running =
             |worker: &&Arc<LiveWorker>| self.progress().exit_status(&worker.process).is_none();
         self.lock_processes().values().filter(is_running).cloned().collect()
@@ -294,12 +294,12 @@ impl UnitContext {
     }
 
     /// Whether any process of a worker was started.
-    pub fn was_started(&self, worker: &str) -> bool {
+    pub(crate) fn was_started(&self, worker: &str) -> bool {
         self.lock_processes().keys().any(|process| self.worker_name(process) == worker)
     }
 
     /// The incarnation number for the next start of a worker's n-th instance.
-    pub fn next_incarnation(&self, worker: &str, ordinal: u32) -> u32 {
+    pub(crate) fn next_incarnation(&self, worker: &str, ordinal: u32) -> u32 {
         let is_single = self.unit.workers.get(worker).is_none_or(|spec| spec.count == 1);
         let instance = if is_single { worker.to_owned() } else { format!("{worker}-{ordinal}") };
         let starts = self.lock_processes().keys().filter(|key| key.worker == instance).count();
@@ -307,24 +307,24 @@ impl UnitContext {
     }
 
     /// The scenario's name for the worker of a process, without the number of the instance.
-    pub fn worker_name<'a>(&'a self, process: &'a Process) -> &'a str {
+    pub(crate) fn worker_name<'a>(&'a self, process: &'a Process) -> &'a str {
         self.services().worker_name(process)
     }
 
-    pub fn worker_spec(&self, process: &Process) -> Option<&WorkerSpec> {
+    pub(crate) fn worker_spec(&self, process: &Process) -> Option<&WorkerSpec> {
         self.services().worker_spec(process)
     }
 
-    pub fn worker_build(&self, worker: &WorkerSpec) -> &WorkerBuild {
+    pub(crate) fn worker_build(&self, worker: &WorkerSpec) -> &WorkerBuild {
         &self.hired[self.unit.manifest_name_for(worker)]
     }
 
-    pub fn role(&self, process: &Process) -> Option<Role> {
+    pub(crate) fn role(&self, process: &Process) -> Option<Role> {
         self.worker_spec(process).map(|spec| spec.role)
     }
 
     /// The version of the client library that a process must have loaded.
-    pub fn client_pin(&self, process: &Process) -> String {
+    pub(crate) fn client_pin(&self, process: &Process) -> String {
         let pin = Pin::for_process(&self.unit.scope.pins, process, self.role(process));
         pin.map(|pin| pin.version.clone()).unwrap_or_default()
     }
@@ -340,7 +340,7 @@ impl UnitContext {
     }
 
     /// Waits until a process has been reaped.
-    pub async fn wait_for_exit(
+    pub(crate) async fn wait_for_exit(
         &self,
         process: &Process,
         deadline: Instant,
@@ -358,7 +358,7 @@ impl UnitContext {
 }
 
 /// Ends the scenario early, and records why its evidence is incomplete.
-pub fn abort(context: &UnitContext, cause: Cause, place: &str, detail: String) {
+pub(crate) fn abort(context: &UnitContext, cause: Cause, place: &str, detail: String) {
     context.progress().abort_at(place, &detail);
     context.recorder.record(Event::Trouble { cause, place: place.to_owned(), detail });
 }
@@ -370,7 +370,7 @@ pub(super) fn abort_with(context: &UnitContext, problem: ClassifiedError) {
 }
 
 /// Counts a delivery, and halts the unit at its delivery cap, which ends endless redelivery.
-pub fn count_delivery(context: &UnitContext, process: Process, event: &str) {
+pub(crate) fn count_delivery(context: &UnitContext, process: Process, event: &str) {
     let deliveries = context.progress().note_received(event, process);
     let cap = context.unit.limits.deliveries;
     if deliveries > cap && context.progress().halt_reason().is_none() {

@@ -52,11 +52,11 @@ pub enum NextAction {
 }
 
 /// Called with the id of a unit whose history is sealed, before another unit takes its job slot.
-pub type UnitEndedHook = Box<dyn Fn(&str) -> NextAction + Send + Sync>;
+pub(crate) type UnitEndedHook = Box<dyn Fn(&str) -> NextAction + Send + Sync>;
 
 /// Called once when every unit has ended. Returns more units, which are derived from the recorded
 /// histories and run on the same servers.
-pub type NextStageHook = Box<dyn FnOnce() -> Result<Vec<Unit>, EnvError> + Send + Sync>;
+pub(crate) type NextStageHook = Box<dyn FnOnce() -> Result<Vec<Unit>, EnvError> + Send + Sync>;
 
 /// Predicts further units, given the ids of those of the first stage that have not ended.
 pub(crate) type Forecaster<'a> = &'a (dyn Fn(&BTreeSet<String>) -> Vec<Unit> + Sync);
@@ -71,34 +71,34 @@ pub(crate) struct Shortcuts<'a> {
 }
 
 /// The inputs of a run, apart from its plan.
-pub struct RunSetup {
-    pub boot: BootSetup,
+pub(crate) struct RunSetup {
+    pub(crate) boot: BootSetup,
     /// The output directory.
-    pub out: PathBuf,
+    pub(crate) out: PathBuf,
     /// How many units run at once.
-    pub jobs: usize,
+    pub(crate) jobs: usize,
     /// The result of each worker's build, by manifest name.
     pub workers: BTreeMap<String, Result<ReadyWorker, EnvError>>,
     /// Becomes true when the run must end early.
-    pub cancel: watch::Receiver<bool>,
-    pub after_unit: UnitEndedHook,
+    pub(crate) cancel: watch::Receiver<bool>,
+    pub(crate) after_unit: UnitEndedHook,
     pub next: Option<NextStageHook>,
     /// The start of the run, from which the times in all histories are measured.
-    pub epoch: Instant,
+    pub(crate) epoch: Instant,
 }
 
 /// A worker that is built and can be started.
 #[derive(Debug, Clone)]
-pub struct ReadyWorker {
+pub(crate) struct ReadyWorker {
     pub program: ProcessSpec,
-    pub build_ms: u64,
+    pub(crate) build_ms: u64,
     /// The capabilities in its manifest. Its `hello` message must list the same ones.
     pub capabilities: BTreeMap<BrokerKind, BTreeSet<String>>,
 }
 
 /// The servers, workers and units that took part in a finished or interrupted run.
 #[derive(Debug)]
-pub struct ExecutedRun {
+pub(crate) struct ExecutedRun {
     pub servers: Vec<ServerRun>,
     pub workers: Vec<WorkerRun>,
     pub units: BTreeMap<String, UnitRun>,
@@ -211,7 +211,7 @@ impl SharedState {
 }
 
 /// Runs all units of a plan. The error of a unit is recorded in its history, and is not returned.
-pub async fn execute(
+pub(crate) async fn execute(
     plan: &Plan,
     mut setup: RunSetup,
     progress: ProgressSender,

@@ -17,7 +17,7 @@ const WITH_EVENT: usize = 5;
 const MAX_SELECTED: usize = 64;
 
 #[derive(Debug, Default)]
-pub struct FrameBuffer(Mutex<State>);
+pub(crate) struct FrameBuffer(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
@@ -29,7 +29,7 @@ struct State {
 
 impl FrameBuffer {
     /// Sets the frame's `seen_us` under the lock, so that the frames stay sorted by time.
-    pub fn push(&self, now_us: impl Fn() -> u64, frame: ObservedFrame) {
+    pub(crate) fn push(&self, now_us: impl Fn() -> u64, frame: ObservedFrame) {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         state.event_count += frame.events.len();
         state.frames.push_back(ObservedFrame { seen_us: now_us(), ..frame });
@@ -42,7 +42,7 @@ impl FrameBuffer {
     }
 
     /// The frames around these triggers, in the order in which they were seen.
-    pub fn around_triggers(&self, triggers: &[RecordedTrigger]) -> Vec<ObservedFrame> {
+    pub(crate) fn around_triggers(&self, triggers: &[RecordedTrigger]) -> Vec<ObservedFrame> {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let too_old = triggers.partition_point(|trigger| trigger.at_us < state.dropped_us);
         select(state.frames.make_contiguous(), &triggers[too_old..])

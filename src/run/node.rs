@@ -36,10 +36,10 @@ const CLUSTER_POLL_INTERVAL: Duration = Duration::from_millis(250);
 const PORT_ATTEMPTS: u32 = 5;
 
 /// The image of each version that a server will run.
-pub type ImagesByPin = Arc<BTreeMap<String, ResolvedImage>>;
+pub(crate) type ImagesByPin = Arc<BTreeMap<String, ResolvedImage>>;
 
 /// A single server, or one node of a cluster.
-pub struct Node {
+pub(crate) struct Node {
     /// One for each version that it has run, oldest first. Empty for an existing cluster.
     containers: Arc<Mutex<Vec<Arc<ServerContainer>>>>,
     /// Held until the container of another version is in `containers`.
@@ -66,7 +66,7 @@ struct NodeConfig {
 }
 
 /// The client with which the runner reads and administers a server.
-pub enum ObserverClient {
+pub(crate) enum ObserverClient {
     Broker(Arc<dyn Broker>),
     /// The client for PostgreSQL.
     Ledger(EffectsDatabase),
@@ -99,7 +99,7 @@ impl ObserverClient {
 
 impl Node {
     /// Starts the container and its proxy. `member` is `None` for a single server.
-    pub async fn start(
+    pub(crate) async fn start(
         key: &ServerKey,
         name: &str,
         member: Option<ClusterMember>,
@@ -277,18 +277,18 @@ impl Node {
     }
 
     /// Every container that the node has had, oldest first.
-    pub fn containers(&self) -> Vec<Arc<ServerContainer>> {
+    pub(crate) fn containers(&self) -> Vec<Arc<ServerContainer>> {
         self.containers.lock().clone()
     }
 
     /// The current container. Panics for an existing cluster.
-    pub fn container(&self) -> Arc<ServerContainer> {
+    pub(crate) fn container(&self) -> Arc<ServerContainer> {
         let containers = self.containers.lock();
         Arc::clone(&containers[containers.len() - 1])
     }
 
     /// Starts another version on the data of the current container, which must have stopped.
-    pub async fn replace_with_version(&self, pin: &str) -> Result<(), EnvError> {
+    pub(crate) async fn replace_with_version(&self, pin: &str) -> Result<(), EnvError> {
         let NodeConfig { key, name, addresses, images, setup } = &self.config;
         let key = ServerKey { pin: pin.to_owned(), ..key.clone() };
         let spec = server_spec(&key, addresses.clone())?;
@@ -314,7 +314,7 @@ impl Node {
     }
 
     /// Adds the digest of the current image to the description of the server's software.
-    pub fn append_image_digest(&self, artifact: Option<String>) -> Option<String> {
+    pub(crate) fn append_image_digest(&self, artifact: Option<String>) -> Option<String> {
         let image = self.config.images.get(&self.containers().last()?.spec().pin)?;
         Some(match artifact {
             Some(artifact) => format!("{artifact}; image {}", image.digest),
@@ -323,7 +323,7 @@ impl Node {
     }
 
     /// Removes its containers. The oldest goes last, because it owns the data volume.
-    pub async fn remove(&self) {
+    pub(crate) async fn remove(&self) {
         if let Some(external) = self.external_control() {
             external.restore().await;
             external.session.clean_up().await;
@@ -336,7 +336,7 @@ impl Node {
 
     /// Waits until the readiness probe succeeds. If the container exits or the time runs out, the
     /// error includes the end of its log.
-    pub async fn wait_until_ready(&self, timeout: Duration) -> Result<(), EnvError> {
+    pub(crate) async fn wait_until_ready(&self, timeout: Duration) -> Result<(), EnvError> {
         let container = self.container();
         let mut name = format!("{} {}", container.spec().kind, container.spec().pin);
         let mut interval = POLL_INTERVAL;
@@ -382,7 +382,7 @@ impl Node {
     }
 
     /// Reads the version of the running server.
-    pub async fn attest(&self) -> Result<Attestation, EnvError> {
+    pub(crate) async fn attest(&self) -> Result<Attestation, EnvError> {
         if let Some((cluster, node)) = self.pulsar_cluster() {
             let attested = match node.role {
                 NodeRole::Broker => cluster.attest_broker(node).await,

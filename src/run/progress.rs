@@ -13,7 +13,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 /// The result of a handler's arrival at a barrier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BarrierArrival {
+pub(crate) enum BarrierArrival {
     /// It is the first handler to pause there.
     First,
     /// Other handlers are already paused there.
@@ -34,7 +34,7 @@ pub(crate) struct EventCounts {
 
 /// Shared by the tasks of one unit. Most of its methods are in the submodules.
 #[derive(Debug, Default)]
-pub struct UnitProgress {
+pub(crate) struct UnitProgress {
     pub(super) feed: super::feed::WorkloadFeed,
     state: Mutex<State>,
     pub(super) has_ended: tokio::sync::watch::Sender<bool>,
@@ -79,22 +79,22 @@ impl UnitProgress {
         state.sampled_acks = acknowledged;
     }
 
-    pub fn note_phase(&self, name: &str) {
+    pub(crate) fn note_phase(&self, name: &str) {
         let mut state = self.lock();
         state.begun_phases.insert(name.to_owned());
         state.events.current_phase += 1;
     }
 
-    pub fn has_phase_begun(&self, name: &str) -> bool {
+    pub(crate) fn has_phase_begun(&self, name: &str) -> bool {
         self.lock().begun_phases.contains(name)
     }
 
     /// Ends the scenario early. Only the first reason is kept.
-    pub fn halt(&self, reason: impl Into<String>) {
+    pub(crate) fn halt(&self, reason: impl Into<String>) {
         self.lock().halt_reason.get_or_insert(reason.into());
     }
 
-    pub fn halt_reason(&self) -> Option<String> {
+    pub(crate) fn halt_reason(&self) -> Option<String> {
         self.lock().halt_reason.clone()
     }
 

@@ -40,7 +40,7 @@ use crate::wire::{self, Direction, Frame, FrameSummary, Resource};
 
 /// A unit's proxied connections to its broker and its database.
 #[derive(Debug)]
-pub struct UnitProxies {
+pub(crate) struct UnitProxies {
     broker: Arc<UnitConnections>,
     database: Arc<UnitConnections>,
     frames: FrameBuffer,
@@ -54,7 +54,7 @@ pub struct UnitProxies {
 
 impl UnitProxies {
     /// Registers the unit with both proxies, if it has faults or its traffic must be observed.
-    pub fn open(context: &Arc<UnitContext>) {
+    pub(crate) fn open(context: &Arc<UnitContext>) {
         let unit = &context.unit;
         let is_observed = unit.workers.values().any(|spec| spec.program.is_some())
             || unit.records.is_some()
@@ -86,7 +86,7 @@ impl UnitProxies {
 
     /// Records the frames that the proxy saw around each fault, the traced steps and the
     /// interactions.
-    pub fn record_frames(&self, recorder: &Recorder) {
+    pub(crate) fn record_frames(&self, recorder: &Recorder) {
         for frame in self.frames.around_triggers(&recorder.triggers()) {
             recorder.record(Event::FrameSeen(frame));
         }
@@ -119,7 +119,7 @@ impl UnitProxies {
     }
 
     /// Injects a network fault into the connections of one process, or of all.
-    pub fn cut(&self, server: ServerRole, process: Option<&Process>, how: NetworkFault) {
+    pub(crate) fn cut(&self, server: ServerRole, process: Option<&Process>, how: NetworkFault) {
         let condition = match how {
             NetworkFault::Refused => NetworkCondition::Refused,
             NetworkFault::Silent => NetworkCondition::Silent,
@@ -135,7 +135,7 @@ impl UnitProxies {
     }
 
     /// Ends a network fault.
-    pub fn heal(&self, server: ServerRole, process: Option<&Process>) {
+    pub(crate) fn heal(&self, server: ServerRole, process: Option<&Process>) {
         self.connections_to(server).set_condition(scope_of(process), NetworkCondition::Whole);
         for store in self.stores(server) {
             store.proxy.connections.set_condition(scope_of(process), NetworkCondition::Whole);
@@ -157,7 +157,7 @@ impl UnitProxies {
         self.heal(ServerRole::Database, Some(process));
     }
 
-    pub fn traffic(&self, server: ServerRole) -> TrafficCounters {
+    pub(crate) fn traffic(&self, server: ServerRole) -> TrafficCounters {
         // During the outage of a store, the attempts to reach that one count.
         match self.stores(server).iter().find(|store| store.proxy.connections.refuses_all()) {
             Some(store) => store.proxy.connections.traffic(),

@@ -146,7 +146,7 @@ async fn read_audit(context: &UnitContext, kind: ReadKind) -> Result<Vec<i64>, E
 }
 
 /// Records a topic's cursors, counts and messages. After an error, the earlier records remain.
-pub async fn read_topic(
+pub(crate) async fn read_topic(
     context: &UnitContext,
     topic: TopicRole,
     kind: ReadKind,
@@ -214,7 +214,7 @@ fn read_error(error: BrokerError) -> EnvError {
 }
 
 /// Records the line of a server's log that reports a full disk, if there is one.
-pub async fn record_full_disk(recorder: &Recorder, node: &Node) -> Result<(), EnvError> {
+pub(crate) async fn record_full_disk(recorder: &Recorder, node: &Node) -> Result<(), EnvError> {
     let container = node.container();
     if let Some(line) = container.disk_full_line().await? {
         recorder.record(Event::DiskFull { server: container.spec().kind, line });

@@ -24,7 +24,7 @@ use crate::reports::progress::ProgressEvent;
 use crate::suite::model::{Phase, WorkerSpec};
 
 /// Runs a unit from provisioning to release. Errors of the runner are recorded in its history.
-pub async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSender) {
+pub(crate) async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSender) {
     context.recorder.record(context.server.attestation_record());
     context.recorder.record(context.database.attestation_record());
     if let Some(record) = context.database.project_image_record() {
@@ -41,7 +41,7 @@ pub async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSender) {
 }
 
 /// Runs only the last part of the life cycle: stops the workers and reads the final state.
-pub async fn settle(context: &Arc<UnitContext>) {
+pub(crate) async fn settle(context: &Arc<UnitContext>) {
     LiveRuntime::new(context, &context.notices).life_cycle().settle().await;
 }
 

@@ -41,20 +41,20 @@ use crate::wait::millis;
 
 /// The settings with which all servers of a run boot.
 #[derive(Debug, Clone)]
-pub struct BootSetup {
+pub(crate) struct BootSetup {
     /// If this is an error, no server boots, and every unit records the error.
     pub engine: Result<DockerEngine, EnvError>,
-    pub images: ImageChoice,
+    pub(crate) images: ImageChoice,
     /// The folder with the build recipes of local images.
-    pub recipes: Option<PathBuf>,
+    pub(crate) recipes: Option<PathBuf>,
     /// The id of the run.
     pub run: String,
-    pub labels: BTreeMap<String, String>,
-    pub keep: Keep,
+    pub(crate) labels: BTreeMap<String, String>,
+    pub(crate) keep: Keep,
     pub settings: ServerSettings,
     pub ports: PortAllocator,
     /// Becomes true to cancel the boots in progress. Its sender must live as long as the run.
-    pub cancel: watch::Receiver<bool>,
+    pub(crate) cancel: watch::Receiver<bool>,
 }
 
 impl BootSetup {
@@ -64,7 +64,7 @@ impl BootSetup {
 }
 
 /// A broker, cluster or database that is ready for use.
-pub struct Server {
+pub(crate) struct Server {
     pub key: ServerKey,
     /// The single node, or the nodes of a cluster, starting with its brokers. Never empty.
     pub nodes: Vec<Node>,
@@ -76,11 +76,11 @@ pub struct Server {
 
 /// Identifies a server in the pool. Each kind of lease has a separate server, so that a unit that
 /// takes one down does not disturb the units that share another.
-pub type Lease = (ServerKey, LeaseKind);
+pub(crate) type Lease = (ServerKey, LeaseKind);
 
 /// All servers of a run. Each boots once, and the units that need it wait for it.
 #[derive(Clone)]
-pub struct ServerPool {
+pub(crate) struct ServerPool {
     boots: Arc<parking_lot::Mutex<changes::Boots>>,
     /// Servers for a single unit, which boot when that unit needs them.
     dedicated: Arc<parking_lot::Mutex<Vec<BootTask>>>,
@@ -129,14 +129,14 @@ struct BootTask {
 }
 
 /// A unit's right to its exclusive and dedicated servers, until this is dropped.
-pub struct ServerReservation {
+pub(crate) struct ServerReservation {
     _exclusive_locks: Vec<OwnedMutexGuard<()>>,
     _dedicated_slot: Option<OwnedSemaphorePermit>,
 }
 
 impl ServerPool {
     /// Starts to boot all servers in parallel, except the dedicated ones.
-    pub fn boot(
+    pub(crate) fn boot(
         leases: impl IntoIterator<Item = Lease>,
         setup: &BootSetup,
         progress: &ProgressSender,
@@ -170,7 +170,7 @@ impl ServerPool {
     }
 
     /// Waits until the unit's exclusive servers are free, and its dedicated servers may boot.
-    pub async fn reserve(&self, unit: &Unit) -> ServerReservation {
+    pub(crate) async fn reserve(&self, unit: &Unit) -> ServerReservation {
         let mut locks = Vec::new();
         // Every unit locks the broker first, which prevents deadlocks.
         for lease in unit.leases() {
@@ -189,7 +189,7 @@ impl ServerPool {
     }
 
     /// Waits until a server has booted. A dedicated server starts to boot only now.
-    pub async fn wait_for_server(&self, lease: &Lease) -> Result<Arc<Server>, EnvError> {
+    pub(crate) async fn wait_for_server(&self, lease: &Lease) -> Result<Arc<Server>, EnvError> {
         self.acquire(lease).await.map_err(|failure| failure.error)
     }
 
@@ -211,7 +211,7 @@ impl ServerPool {
     }
 
     /// Waits until all boots have ended, and returns the servers that became ready.
-    pub async fn booted_servers(&self) -> Vec<Arc<Server>> {
+    pub(crate) async fn booted_servers(&self) -> Vec<Arc<Server>> {
         let mut servers = Vec::new();
         let dedicated = self.dedicated.lock().clone();
         let copies = self.copies.lock().clone();
@@ -235,17 +235,17 @@ impl BootTask {
 
 impl Server {
     /// For example `kafka 4.3.1`, for messages.
-    pub fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         display_name(&self.key)
     }
 
     /// In a Kafka cluster, it leads every partition, unless it has been down or runs scripts.
-    pub fn first_node(&self) -> &Node {
+    pub(crate) fn first_node(&self) -> &Node {
         &self.nodes[0]
     }
 
     /// Lets a unit observe and disrupt its connections to all nodes.
-    pub fn register_unit(&self, hooks: Box<dyn ProxyHooks>) -> Arc<UnitConnections> {
+    pub(crate) fn register_unit(&self, hooks: Box<dyn ProxyHooks>) -> Arc<UnitConnections> {
         let connections = self.first_node().link.register_unit(hooks);
         self.nodes.iter().skip(1).for_each(|node| node.link.attach_unit(&connections));
         if let Some(session) = self.first_node().session() {
@@ -255,7 +255,7 @@ impl Server {
     }
 
     /// Kills the server and frees its data and network. Its containers stay, for their logs.
-    pub async fn shut_down(&self) {
+    pub(crate) async fn shut_down(&self) {
         for node in &self.nodes {
             node.wait_for_replacement().await;
             if let Err(error) = node.container().kill().await {
@@ -269,12 +269,12 @@ impl Server {
     }
 
     /// Removes its containers with their data.
-    pub async fn remove(&self) {
+    pub(crate) async fn remove(&self) {
         remove_nodes(&self.nodes).await;
     }
 
     /// The runner's own client, if this is a broker.
-    pub fn broker(&self) -> Result<&Arc<dyn Broker>, EnvError> {
+    pub(crate) fn broker(&self) -> Result<&Arc<dyn Broker>, EnvError> {
         match &self.first_node().port {
             ObserverClient::Broker(broker) => Ok(broker),
             ObserverClient::Ledger(_) => {
@@ -284,7 +284,7 @@ impl Server {
     }
 
     /// The runner's own client, if this is a database.
-    pub fn effects_database(&self) -> Result<&EffectsDatabase, EnvError> {
+    pub(crate) fn effects_database(&self) -> Result<&EffectsDatabase, EnvError> {
         match &self.first_node().port {
             ObserverClient::Ledger(database) => Ok(database),
             ObserverClient::Broker(_) => {

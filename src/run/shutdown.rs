@@ -26,7 +26,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// # Errors
 /// When a protocol worker leaves a child process running, or a process cannot be reaped.
 /// A worker that never exits is recorded as `StopIgnored` instead.
-pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<String, EnvError> {
+pub(crate) async fn stop_workers(
+    context: &UnitContext,
+    only: Option<&str>,
+) -> Result<String, EnvError> {
     let is_selected = |name: &str| only.is_none_or(|selected| selected == name);
     context.progress().supervisor.supervised.lock().await.retain(|name| !is_selected(name));
     let mut workers = context.running_processes();

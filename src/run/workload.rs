@@ -19,7 +19,7 @@ use super::script::shapes;
 use crate::evidence::event::PlannedEvent;
 use crate::evidence::hashing::sha256_of;
 use crate::names::Properties;
-pub use crate::names::event_id::event_id;
+pub(crate) use crate::names::event_id::event_id;
 use crate::names::event_id::{event_integer, event_uuid, ordinal_of};
 use crate::names::message_time::MessageTime;
 use crate::plan::Unit;
@@ -33,7 +33,7 @@ use crate::wire::EVENT_ID_HEADER;
 use crate::workers::protocol::{ItemAttributes, WorkItem};
 
 /// The id under which a redriver stores its progress. It stays the same across restarts.
-pub const REDRIVE_ID: &str = "r1";
+pub(crate) const REDRIVE_ID: &str = "r1";
 /// The faulty redriver pattern that gives DLQ messages new ids.
 const FRESH_ID: &str = "fresh-id";
 const MAX_SMALL_EVENTS: u32 = 1_000;
@@ -83,7 +83,7 @@ pub(super) fn assign_message_time(unit: &mut Unit, now_s: i64) {
 }
 
 /// Whether an id belongs to a workload of this many events.
-pub fn is_planned(id: &str, events: u32) -> bool {
+pub(crate) fn is_planned(id: &str, events: u32) -> bool {
     ordinal_of(id).is_some_and(|ordinal| ordinal <= events)
 }
 
@@ -98,19 +98,19 @@ pub(super) fn is_known(unit: &Unit, id: &str) -> bool {
 
 /// The original id of the n-th event and, if the unit has a `fresh-id` redriver, the new id that it
 /// assigns (`docs/reference/worker-patterns.md`).
-pub fn possible_ids(unit: &Unit, ordinal: u32) -> Vec<String> {
+pub(crate) fn possible_ids(unit: &Unit, ordinal: u32) -> Vec<String> {
     let original = event_id(ordinal);
     let renames = unit.workers.values().any(|spec| spec.pattern.as_deref() == Some(FRESH_ID));
     let new_id = renames.then(|| format!("{original}-{REDRIVE_ID}-1"));
     std::iter::once(original).chain(new_id).collect()
 }
 
-pub fn events(unit: &Unit) -> Vec<(PlannedEvent, WorkItem)> {
+pub(crate) fn events(unit: &Unit) -> Vec<(PlannedEvent, WorkItem)> {
     (1..=unit.workload.events).map(|ordinal| generate(unit, ordinal)).collect()
 }
 
 /// A producer's messages in order: first its events, and then the repeated publishes.
-pub fn work_items(unit: &Unit, subset: Option<&WorkloadSubset>) -> Vec<WorkItem> {
+pub(crate) fn work_items(unit: &Unit, subset: Option<&WorkloadSubset>) -> Vec<WorkItem> {
     publishes(unit, subset).map(|publish| publish.item).collect()
 }
 
@@ -136,7 +136,7 @@ pub(super) fn publishes<'a>(
 }
 
 /// The events that the workload publishes a second time.
-pub fn repeat_publishes(unit: &Unit) -> impl Iterator<Item = (PlannedEvent, WorkItem)> {
+pub(crate) fn repeat_publishes(unit: &Unit) -> impl Iterator<Item = (PlannedEvent, WorkItem)> {
     unit.workload.again.iter().map(|repeat| {
         let (planned, item) = match repeat.payload {
             RepeatPayload::Same => generate(unit, repeat.event),

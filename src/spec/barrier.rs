@@ -31,7 +31,7 @@ impl BarrierSpec {
     }
 
     /// Whether the processes of this worker must reach the barrier.
-    pub fn includes(&self, worker: &str) -> bool {
+    pub(crate) fn includes(&self, worker: &str) -> bool {
         self.when.worker == worker || self.with.iter().any(|name| name == worker)
     }
 

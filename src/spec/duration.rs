@@ -29,7 +29,7 @@ const MAX_MS: u64 = 3_600_000;
 
 impl DurationSpec {
     /// `None` for a relative duration if the worker has no ack timeout. No default is assumed.
-    pub fn to_millis(self, ack_timeout_ms: Option<u64>) -> Option<u64> {
+    pub(crate) fn to_millis(self, ack_timeout_ms: Option<u64>) -> Option<u64> {
         match self {
             Self::Ms(ms) => Some(ms),
             Self::Of { thousandths, value: ConfiguredTimeout::AckTimeout } => {
@@ -38,7 +38,7 @@ impl DurationSpec {
         }
     }
 
-    pub fn needs_ack_timeout(self) -> bool {
+    pub(crate) fn needs_ack_timeout(self) -> bool {
         matches!(self, Self::Of { value: ConfiguredTimeout::AckTimeout, .. })
     }
 }

@@ -64,7 +64,7 @@ pub struct FrameTrigger {
 impl FrameTrigger {
     /// The equivalent `frame` fault for the frame that triggers an outage: the proxy discards it
     /// and closes its connection.
-    pub fn as_sever_fault(&self, fault: &str) -> FrameSpec {
+    pub(crate) fn as_sever_fault(&self, fault: &str) -> FrameSpec {
         self.as_fault(fault, FrameAction::Sever)
     }
 
@@ -168,12 +168,12 @@ pub enum FrameAction {
 
 impl FrameAction {
     /// Whether the action disconnects the worker from all of its servers at once.
-    pub fn disconnects(self) -> bool {
+    pub(crate) fn disconnects(self) -> bool {
         matches!(self, Self::DieBefore | Self::DieAfter)
     }
 
     /// Whether the proxy holds the frame until the worker has been killed.
-    pub fn holds_until_kill(self) -> bool {
+    pub(crate) fn holds_until_kill(self) -> bool {
         matches!(self, Self::Hold | Self::Swallow)
     }
 
@@ -256,7 +256,7 @@ impl FrameSpec {
     }
 
     /// The failpoint at which the worker pauses until it is killed, if it needs one.
-    pub fn pause_before_kill(&self) -> Option<FailpointTrigger> {
+    pub(crate) fn pause_before_kill(&self) -> Option<FailpointTrigger> {
         // A handler that gets no response from the database cannot move on to another event.
         let is_stuck = self.action == FrameAction::Swallow
             && self.frame.keys().all(|server| *server == ServerKind::Postgres);
@@ -278,7 +278,7 @@ impl FrameSpec {
     }
 
     /// The duration of a `delay` action, or `None` for other actions.
-    pub fn delay(&self, ack_timeout_ms: Option<u64>) -> Option<Duration> {
+    pub(crate) fn delay(&self, ack_timeout_ms: Option<u64>) -> Option<Duration> {
         match self.action {
             FrameAction::Delay(time) => time.to_millis(ack_timeout_ms).map(Duration::from_millis),
             _ => None,

@@ -1,30 +1,30 @@
 //! Fault definitions and durations, as suites and plans store them.
 //! This module holds data only; `faults` injects them.
 
-pub mod admin;
-pub mod barrier;
+pub(crate) mod admin;
+pub(crate) mod barrier;
 pub(crate) mod chaos;
-pub mod cut;
+pub(crate) mod cut;
 pub(crate) mod descriptor;
-pub mod duration;
-pub mod frame;
-pub mod freeze;
+pub(crate) mod duration;
+pub(crate) mod frame;
+pub(crate) mod freeze;
 pub(crate) mod handover;
 pub(crate) mod http;
 pub(crate) mod interaction;
-pub mod kill;
+pub(crate) mod kill;
 pub(crate) mod outage;
 pub(crate) mod republish;
-pub mod restart;
+pub(crate) mod restart;
 pub(crate) mod rolling_restart;
 pub(crate) mod scalar;
 pub(crate) mod script;
-pub mod skew;
-pub mod stall;
-pub mod swap;
+pub(crate) mod skew;
+pub(crate) mod stall;
+pub(crate) mod swap;
 pub(crate) mod terminate;
 pub(crate) mod version;
-pub mod withhold;
+pub(crate) mod withhold;
 mod written;
 
 use std::collections::BTreeMap;
@@ -120,7 +120,7 @@ impl FaultSpec {
     }
 
     /// Whether the fault takes down a server of this kind, for every unit that uses it.
-    pub fn takes_down(&self, kind: ServerKind) -> bool {
+    pub(crate) fn takes_down(&self, kind: ServerKind) -> bool {
         let is_target =
             |server: Option<cut::ServerRole>| server.is_some_and(|server| server.matches(kind));
         match self {
@@ -132,19 +132,19 @@ impl FaultSpec {
     }
 
     /// Whether the fault leaves a server of this kind on another version.
-    pub fn changes_version(&self, kind: ServerKind) -> bool {
+    pub(crate) fn changes_version(&self, kind: ServerKind) -> bool {
         matches!(self, Self::Swap(spec) if spec.target.matches(kind))
     }
 
     /// Whether the fault changes a server of this kind, so that no other unit can use it later.
-    pub fn changes_permanently(&self, kind: ServerKind) -> bool {
+    pub(crate) fn changes_permanently(&self, kind: ServerKind) -> bool {
         let raises_features =
             matches!(self, Self::Admin(spec) if spec.action == AdminAction::RaiseFeatures);
         self.changes_version(kind) || raises_features && kind == ServerKind::Kafka
     }
 
     /// The phase in which the fault takes a server down, and the frame that triggers it, if any.
-    pub fn outage_trigger(&self) -> Option<(&str, Option<&FrameTrigger>)> {
+    pub(crate) fn outage_trigger(&self) -> Option<(&str, Option<&FrameTrigger>)> {
         let descriptor = self.describe();
         match (descriptor.stops_server, descriptor.trigger) {
             (Some(_), Trigger::InPhase { phase, frame }) => Some((phase, frame)),
@@ -153,7 +153,7 @@ impl FaultSpec {
     }
 
     /// The failpoint that triggers the fault, if any.
-    pub fn failpoint(&self) -> Option<&FailpointTrigger> {
+    pub(crate) fn failpoint(&self) -> Option<&FailpointTrigger> {
         match self.describe().trigger {
             Trigger::Failpoint(failpoint) => Some(failpoint),
             _ => None,
@@ -161,13 +161,13 @@ impl FaultSpec {
     }
 
     /// Whether the fault's receipt lists the affected events.
-    pub fn lists_affected_events(&self) -> bool {
+    pub(crate) fn lists_affected_events(&self) -> bool {
         matches!(self, Self::Restart(spec) if spec.alone_for.is_some())
             || self.triggering_worker().is_some()
     }
 
     /// The worker whose failpoint, frame or HTTP request triggers the fault.
-    pub fn triggering_worker(&self) -> Option<&str> {
+    pub(crate) fn triggering_worker(&self) -> Option<&str> {
         match self.describe().trigger {
             Trigger::Failpoint(failpoint) => Some(&failpoint.worker),
             Trigger::Frame(spec) => Some(&spec.worker),
@@ -181,12 +181,12 @@ impl FaultSpec {
     }
 
     /// The worker that the fault ends and restarts.
-    pub fn restarted_worker(&self) -> Option<&str> {
+    pub(crate) fn restarted_worker(&self) -> Option<&str> {
         self.triggering_worker().filter(|_| self.describe().restarts_worker)
     }
 
     /// The frame that triggers the fault: its name for each server, and which occurrence.
-    pub fn triggering_frame(
+    pub(crate) fn triggering_frame(
         &self,
     ) -> Option<(&BTreeMap<ServerKind, String>, frame::FrameSelector)> {
         match self.describe().trigger {
@@ -238,7 +238,7 @@ impl FaultSpec {
     }
 
     /// The failpoint at which the processes of this worker pause for the fault.
-    pub fn pause_for(&self, worker: &str) -> Option<FailpointTrigger> {
+    pub(crate) fn pause_for(&self, worker: &str) -> Option<FailpointTrigger> {
         let failpoint = match self {
             Self::Barrier(spec) => return spec.includes(worker).then(|| spec.when.clone()),
             Self::Frame(spec) => spec.pause_before_kill(),
@@ -248,13 +248,13 @@ impl FaultSpec {
     }
 
     /// The failpoint that triggers the fault, for a negative control that moves it.
-    pub fn failpoint_mut(&mut self) -> Option<&mut FailpointTrigger> {
+    pub(crate) fn failpoint_mut(&mut self) -> Option<&mut FailpointTrigger> {
         self.id_and_failpoint_mut().map(|(_, failpoint)| failpoint)
     }
 
     /// Expands `times` into one fault for each injection, so that each has its own receipt. The
     /// first keeps the id, and the others are `id/2`, `id/3` and so on.
-    pub fn into_injections(mut self) -> Vec<Self> {
+    pub(crate) fn into_injections(mut self) -> Vec<Self> {
         let times = self.failpoint_mut().and_then(|failpoint| failpoint.times.take()).unwrap_or(1);
         (1..=times).map(|number| self.repetition(number)).collect()
     }

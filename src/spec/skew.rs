@@ -19,7 +19,7 @@ pub struct SkewSpec {
     #[schemars(regex(pattern = ID_PATTERN))]
     pub worker: String,
     /// Clock offset in seconds. A negative value sets the clock back.
-    pub by_s: i32,
+    pub(crate) by_s: i32,
 }
 
 impl SkewSpec {
@@ -32,6 +32,6 @@ impl SkewSpec {
 }
 
 /// Why the runner cannot inject a fault, or `None` if it can.
-pub fn unsupported_reason(fault: &FaultSpec) -> Option<&'static str> {
+pub(crate) fn unsupported_reason(fault: &FaultSpec) -> Option<&'static str> {
     matches!(fault, FaultSpec::Skew(_)).then_some("clock skew is not implemented")
 }

@@ -66,7 +66,7 @@ pub enum UpgradeSide {
 
 impl UpgradeSide {
     /// Lets serde omit the default value.
-    pub fn is_new(&self) -> bool {
+    pub(crate) fn is_new(&self) -> bool {
         *self == Self::New
     }
 
@@ -123,7 +123,7 @@ impl ServerUpgradePath {
     }
 
     /// Whether the version that the swap starts is expected to accept the data.
-    pub fn expected_outcome(&self, swap: &SwapSpec) -> UpgradeOutcome {
+    pub(crate) fn expected_outcome(&self, swap: &SwapSpec) -> UpgradeOutcome {
         swap.expects.unwrap_or(match swap.to {
             UpgradeSide::Old => self.back,
             UpgradeSide::New => self.forth,

@@ -6,7 +6,7 @@ mod loading;
 mod reference;
 mod validation;
 
-pub use definition::{
+pub(crate) use definition::{
     client_libraries, control_spec, deviations, effective_scenario, handler, manifest, model,
     options, outbox, pins, program, repeat, version_range, vocabulary, waits, workload,
     workload_subset,
@@ -15,26 +15,27 @@ pub(crate) use definition::{
     compose, deployment, endpoint, id_location, ignored_options, pipeline, program_arguments,
     program_placeholders, request, server_pin, share_group, template, vary,
 };
-pub use loading::load::load;
+pub(crate) use loading::load::load;
 pub(crate) use loading::load::load_source;
 pub(crate) use loading::{
     discover::nearest_pins, load::load_texts, load::load_with_notes, load::read_text, notation,
     option_values::respell_options, partial::KnownFolder, service_file,
 };
 pub(crate) use loading::{expand, parse};
-pub use loading::{problem, source};
+pub(crate) use loading::{problem, source};
 use model::{Scenario, SuiteFile};
 use pins::{PinsFile, ProfileFile};
 pub use problem::Problem;
 pub(crate) use reference::clause_sources;
-pub use reference::{descriptions, keywords, schema};
+pub(crate) use reference::{descriptions, keywords, schema};
 use sha2::{Digest, Sha256};
 use source::SourceFile;
-pub use validate::{validate, validate_expiry_dates};
+pub use validate::validate;
+pub(crate) use validate::validate_expiry_dates;
 use validation::{lint, validate, validator};
-pub use validation::{rule, unsupported};
+pub(crate) use validation::{rule, unsupported};
 
-pub use crate::spec::duration;
+pub(crate) use crate::spec::duration;
 use crate::suite::client_libraries::ClientLibraries;
 use crate::suite::deviations::DeviationsFile;
 use crate::suite::manifest::WorkerManifest;

@@ -75,7 +75,7 @@ impl ClientBehaviour {
     }
 
     /// The values with their labels in reports.
-    pub fn labelled_values(&self) -> [(&'static str, String); 7] {
+    pub(crate) fn labelled_values(&self) -> [(&'static str, String); 7] {
         [
             ("deliveries", self.deliveries.clone()),
             ("redelivery counts", self.redelivery_counts.clone()),

@@ -5,7 +5,7 @@ const SELECTION_OPTIONS: [&str; 6] =
     ["--filter", "--profile", "--shard", "--out", "--jobs", "--baseline"];
 
 /// The arguments after the program's name, without the selection options and `--fail-fast`.
-pub fn without_selection_options(command: &[String]) -> Vec<String> {
+pub(crate) fn without_selection_options(command: &[String]) -> Vec<String> {
     let mut kept = Vec::new();
     let mut arguments = command.iter().skip(1);
     while let Some(argument) = arguments.next() {
@@ -21,7 +21,7 @@ pub fn without_selection_options(command: &[String]) -> Vec<String> {
 }
 
 /// Quotes an argument for a POSIX shell, if it needs quotes.
-pub fn shell_quote(argument: &str) -> String {
+pub(crate) fn shell_quote(argument: &str) -> String {
     let is_safe = |c: char| c.is_ascii_alphanumeric() || "-_./=,:+@%".contains(c);
     if !argument.is_empty() && argument.chars().all(is_safe) {
         return argument.to_owned();

@@ -31,7 +31,7 @@ const RESPONSES: [(&str, &str); 12] = [
 ];
 
 /// Whether frames of this kind are routine traffic rather than a step in processing an event.
-pub fn is_background(server: ServerKind, kind: &str) -> bool {
+pub(crate) fn is_background(server: ServerKind, kind: &str) -> bool {
     let is_listed = match server {
         ServerKind::Kafka => kafka::is_background(kind),
         ServerKind::Pulsar => pulsar::is_background(kind),
@@ -52,7 +52,7 @@ pub(crate) fn is_acknowledgment(server: ServerKind, kind: &str) -> bool {
 }
 
 /// The kind of the response to a request, if the protocol has one.
-pub fn response_kind_for(server: ServerKind, kind: &str) -> Option<String> {
+pub(crate) fn response_kind_for(server: ServerKind, kind: &str) -> Option<String> {
     if server == ServerKind::Kafka {
         return Some(format!("{}Response", kind.strip_suffix("Request")?));
     }

@@ -10,7 +10,7 @@ use super::FRAME_MAX;
 use super::primitives::{take, take_length};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Codec {
+pub(crate) enum Codec {
     Gzip,
     Zlib,
     /// One raw block, or the length-prefixed blocks (xerial format) of Kafka's Java client.
@@ -31,7 +31,7 @@ const ZSTD_MAGIC: &[u8] = b"\x28\xb5\x2f\xfd";
 const ZSTD_WINDOW_LOG_MAX: u32 = 27;
 
 /// Returns `None` if the input is damaged or expands to more than `FRAME_MAX` bytes.
-pub fn decompress(codec: Codec, compressed: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn decompress(codec: Codec, compressed: &[u8]) -> Option<Vec<u8>> {
     match codec {
         Codec::Gzip => gzip_members(compressed),
         Codec::Zlib => zlib(compressed),

@@ -76,7 +76,7 @@ impl BrokerError {
     }
 
     /// The request kinds that can fail with this error.
-    pub fn request_kinds(self) -> &'static [&'static str] {
+    pub(crate) fn request_kinds(self) -> &'static [&'static str] {
         match self {
             Self::NotLeader => &["ProduceRequest", "FetchRequest"],
             Self::NotEnoughReplicas | Self::RequestTimedOut => &["ProduceRequest"],
@@ -91,7 +91,7 @@ impl BrokerError {
     }
 
     /// Whether the request reaches the broker despite the error.
-    pub fn is_applied(self) -> bool {
+    pub(crate) fn is_applied(self) -> bool {
         self.definition().1.effect == Effect::Applied
     }
 

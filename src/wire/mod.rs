@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 pub(crate) use classify::{is_acknowledgment, is_delivery};
-pub use classify::{is_background, response_kind_for};
+pub(crate) use classify::{is_background, response_kind_for};
 pub(crate) use dissector::{Dissector, FrameLength, ParsedFrame, Rewrite, is_tls_handshake};
 pub use error::BrokerError;
 pub(crate) use error::ErrorInjection;
@@ -38,10 +38,10 @@ pub use event_index::EventIndex;
 pub(crate) use kafka::api_name as kafka_api_name;
 pub(crate) use kafka::{group_member_id, group_timeouts_ms};
 use operation::InterceptedFrame;
-pub use postgres::SqlError;
+pub(crate) use postgres::SqlError;
 pub(crate) use postgres::changes_schema;
 pub(crate) use postgres::event_ids::find_events;
-pub use pulsar::batch;
+pub(crate) use pulsar::batch;
 pub(crate) use pulsar::protobuf;
 
 use crate::names::ServerKind;
@@ -52,7 +52,7 @@ use crate::names::client_setting::ClientSetting;
 pub const FRAME_MAX: usize = 64 << 20;
 
 /// The Kafka header or Pulsar property that holds a message's event id.
-pub const EVENT_ID_HEADER: &str = "ce_id";
+pub(crate) const EVENT_ID_HEADER: &str = "ce_id";
 
 /// The frame kind of encrypted bytes, which are forwarded as they arrive.
 pub const TLS_KIND: &str = "TLS";
@@ -298,7 +298,7 @@ impl ConnectionParser {
     }
 
     /// Whether a frame is partly forwarded, so that no other bytes may be inserted.
-    pub fn is_mid_frame(&self, direction: Direction) -> bool {
+    pub(crate) fn is_mid_frame(&self, direction: Direction) -> bool {
         self.buffers[direction as usize].forwarded > 0
     }
 

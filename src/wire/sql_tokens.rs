@@ -26,21 +26,21 @@ pub(crate) struct Token<'a> {
 }
 
 impl Lexeme {
-    pub fn is_space_or_comment(self) -> bool {
+    pub(crate) fn is_space_or_comment(self) -> bool {
         matches!(self, Self::Space | Self::Comment)
     }
 }
 
 impl Token<'_> {
-    pub fn is(&self, word: &str) -> bool {
+    pub(crate) fn is(&self, word: &str) -> bool {
         self.bytes.eq_ignore_ascii_case(word.as_bytes())
     }
 
-    pub fn is_any(&self, words: &[&str]) -> bool {
+    pub(crate) fn is_any(&self, words: &[&str]) -> bool {
         words.iter().any(|word| self.is(word))
     }
 
-    pub fn is_value(&self) -> bool {
+    pub(crate) fn is_value(&self) -> bool {
         self.lexeme == Lexeme::String
             || matches!(self.bytes, [b'0'..=b'9', ..] | [b'.', b'0'..=b'9', ..])
             || self.is_any(&["TRUE", "FALSE"])

@@ -29,7 +29,7 @@ const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub struct BuiltWorker {
     pub program: ProcessSpec,
     /// SHA-256 of the inputs it was built from, or the digest of its image.
-    pub inputs_sha256: String,
+    pub(crate) inputs_sha256: String,
 }
 
 /// Builds the worker of a manifest, unless it is installed or cached. The error of a failed build
@@ -141,7 +141,10 @@ async fn image_worker(
 }
 
 /// Checks that a worker's toolchain is installed, and returns its version.
-pub async fn probe_toolchain(toolchain: &Toolchain, worker: &str) -> Result<String, EnvError> {
+pub(crate) async fn probe_toolchain(
+    toolchain: &Toolchain,
+    worker: &str,
+) -> Result<String, EnvError> {
     let context = format!("toolchain {} of worker {worker}", toolchain.name);
     let error = |e: String| EnvError::new(&context, e);
     let (program, arguments) = toolchain

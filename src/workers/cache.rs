@@ -16,12 +16,12 @@ const CHECKSUM_FILE: &str = "artifact.sha256";
 
 /// The build cache of one worker.
 #[derive(Debug, Clone)]
-pub struct BuildCache {
+pub(crate) struct BuildCache {
     folder: PathBuf,
 }
 
 impl BuildCache {
-    pub fn for_worker(worker: &str) -> Self {
+    pub(crate) fn for_worker(worker: &str) -> Self {
         Self::at(root().join("workers").join(worker))
     }
 
@@ -30,12 +30,12 @@ impl BuildCache {
     }
 
     /// The directory for the output of the worker's build tools: `{target}` in its manifest.
-    pub fn target_dir(&self) -> PathBuf {
+    pub(crate) fn target_dir(&self) -> PathBuf {
         self.folder.join("target")
     }
 
     /// Takes the lock for building this worker. Returns `None` if another run holds it.
-    pub fn try_lock(&self) -> io::Result<Option<Flock<fs::File>>> {
+    pub(crate) fn try_lock(&self) -> io::Result<Option<Flock<fs::File>>> {
         fs::create_dir_all(self.target_dir())?;
         let file = fs::File::create(self.folder.join("lock"))?;
         match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
@@ -46,7 +46,7 @@ impl BuildCache {
     }
 
     /// The cached artifact for this key. Removes an entry that does not match its checksum.
-    pub fn find(&self, key: &str) -> io::Result<Option<PathBuf>> {
+    pub(crate) fn find(&self, key: &str) -> io::Result<Option<PathBuf>> {
         let entry = self.entry_dir(key);
         if !entry.exists() {
             return Ok(None);
@@ -64,7 +64,7 @@ impl BuildCache {
 
     /// Removes the output of an earlier build, which could be mistaken for that of the next one.
     /// Leaves a path outside the target directory alone.
-    pub fn remove_stale_output(&self, built: &Path) -> io::Result<()> {
+    pub(crate) fn remove_stale_output(&self, built: &Path) -> io::Result<()> {
         if self.is_inside_target(built) { remove_if_exists(built) } else { Ok(()) }
     }
 
@@ -77,7 +77,7 @@ impl BuildCache {
 
     /// Moves a built directory, or copies a built file, into the entry for this key. The entry is
     /// not valid until it is sealed.
-    pub fn store(&self, key: &str, built: &Path) -> io::Result<PathBuf> {
+    pub(crate) fn store(&self, key: &str, built: &Path) -> io::Result<PathBuf> {
         if built.is_dir() && !self.is_inside_target(built) {
             return Err(io::Error::other(
                 "a directory artifact is moved to the cache, so it must be inside `{target}`",
@@ -97,7 +97,7 @@ impl BuildCache {
     }
 
     /// Makes an entry valid by writing the checksum of its artifact.
-    pub fn seal(&self, key: &str, artifact: &Path) -> io::Result<()> {
+    pub(crate) fn seal(&self, key: &str, artifact: &Path) -> io::Result<()> {
         fs::write(self.entry_dir(key).join(CHECKSUM_FILE), content_hash::hash_path(artifact)?)
     }
 

@@ -119,7 +119,7 @@ pub(crate) struct DeadLetterPolicy {
 /// A message from a worker that serves calls.
 #[derive(Debug, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
-pub enum Reply {
+pub(crate) enum Reply {
     Returned {
         id: u32,
         error: Option<String>,

@@ -7,12 +7,12 @@ use std::{fs, io};
 use sha2::{Digest, Sha256};
 
 /// Hashes a file, or everything in a directory.
-pub fn hash_path(path: &Path) -> io::Result<String> {
+pub(crate) fn hash_path(path: &Path) -> io::Result<String> {
     hash_paths(&[path.to_owned()], path)
 }
 
 /// Hashes files and directories, with their paths relative to `base`.
-pub fn hash_paths(paths: &[PathBuf], base: &Path) -> io::Result<String> {
+pub(crate) fn hash_paths(paths: &[PathBuf], base: &Path) -> io::Result<String> {
     let mut files = Vec::new();
     for path in paths {
         list_files(path, &mut Vec::new(), &mut files)?;

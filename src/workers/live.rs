@@ -18,7 +18,7 @@ use rustix::process::Signal;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
 
-pub use self::credit::Credit;
+pub(crate) use self::credit::Credit;
 use self::credit::CreditPool;
 use self::log_file::LogFile;
 use self::log_times::LogTimes;
@@ -45,7 +45,7 @@ const MESSAGES_PER_CREDIT: u64 = 2048;
 
 /// An item of a worker's output channel. Items arrive in the order in which they happened.
 #[derive(Debug)]
-pub enum WorkerMessage {
+pub(crate) enum WorkerMessage {
     Message(Process, FromWorker),
     /// The worker wrote an invalid line, with the error. Its further output is discarded.
     Garbage(Process, String),
@@ -61,21 +61,21 @@ pub enum WorkerMessage {
 
 /// Where a worker's output goes.
 #[derive(Debug)]
-pub struct OutputConfig<'a> {
+pub(crate) struct OutputConfig<'a> {
     /// The channel for its messages and its exit.
-    pub said: UnboundedSender<WorkerMessage>,
+    pub(crate) said: UnboundedSender<WorkerMessage>,
     /// The most messages that it may send. `None` for an unmodified service, whose stdout is
     /// written to a file next to its log.
-    pub claims_max: Option<u64>,
+    pub(crate) claims_max: Option<u64>,
     /// The file for its stderr.
     pub log: &'a Path,
 }
 
 /// A worker process that was started.
 #[derive(Debug)]
-pub struct LiveWorker {
+pub(crate) struct LiveWorker {
     pub process: Process,
-    pub pid: u32,
+    pub(crate) pid: u32,
     signals: SignalHandle,
     /// Only a service has one, because the worker protocol prescribes SIGTERM.
     container_stop_signal: Option<i32>,
@@ -98,7 +98,7 @@ struct LogTail {
 
 impl LiveWorker {
     /// Starts a worker. `on_started` gets its pid before any of its messages can arrive.
-    pub async fn start(
+    pub(crate) async fn start(
         spawner: &Spawner,
         mut program: ProcessSpec,
         process: Process,
@@ -169,7 +169,7 @@ impl LiveWorker {
     }
 
     /// Sends a message. It is not an error if the worker is gone, because its exit is reported.
-    pub fn send(&self, message: &ToWorker) {
+    pub(crate) fn send(&self, message: &ToWorker) {
         match serde_json::to_string(message) {
             Ok(line) => self.write_line(line),
             Err(error) => tracing::error!(%error, "cannot encode a worker message as JSON"),
@@ -177,19 +177,19 @@ impl LiveWorker {
     }
 
     /// Queues a raw line for its stdin.
-    pub fn write_line(&self, line: String) {
+    pub(crate) fn write_line(&self, line: String) {
         if let Some(stdin) = &self.stdin {
             let _ = stdin.send(line);
         }
     }
 
     /// Closes its stdin after the queued lines have been written.
-    pub fn close_input(&mut self) {
+    pub(crate) fn close_input(&mut self) {
         self.stdin = None;
     }
 
     /// Sends SIGKILL, and kills its descendants. Fails if it was already reaped.
-    pub fn kill(&self) -> std::io::Result<()> {
+    pub(crate) fn kill(&self) -> std::io::Result<()> {
         self.record_peak_memory();
         let result = self.signals.kill();
         self.kill_process_tree();
@@ -202,43 +202,43 @@ impl LiveWorker {
     }
 
     /// Kills the remaining processes of its tree, and returns the number of signals sent.
-    pub fn kill_process_tree(&self) -> usize {
+    pub(crate) fn kill_process_tree(&self) -> usize {
         tree::kill(&self.tag)
     }
 
     /// The pids of the living processes of its tree.
-    pub fn process_tree(&self) -> Vec<u32> {
+    pub(crate) fn process_tree(&self) -> Vec<u32> {
         tree::members(&self.tag)
     }
 
     /// Like `process_tree`, but always includes the worker's own pid.
-    pub fn pids(&self) -> BTreeSet<u32> {
+    pub(crate) fn pids(&self) -> BTreeSet<u32> {
         self.process_tree().into_iter().chain([self.pid]).collect()
     }
 
     /// Whether the socket's owner is this process or one of its descendants.
-    pub fn owns_socket(&self, owner: &SocketOwner) -> bool {
+    pub(crate) fn owns_socket(&self, owner: &SocketOwner) -> bool {
         // An owner without a tag can still be the process itself, if it cleared its environment.
         owner.mark.as_ref().map_or_else(|| owner.is_process(self.pid), |tag| *tag == self.tag)
     }
 
     /// Sends SIGSTOP to its process tree, and returns the number of signals sent.
-    pub fn freeze(&self) -> usize {
+    pub(crate) fn freeze(&self) -> usize {
         tree::freeze(&self.tag)
     }
 
     /// Sends SIGCONT to its process tree, and returns the number of signals sent.
-    pub fn thaw(&self) -> usize {
+    pub(crate) fn thaw(&self) -> usize {
         tree::thaw(&self.tag)
     }
 
     /// The pid and the kernel's state code of each process of its tree. `T` means stopped.
-    pub fn process_states(&self) -> Vec<(u32, char)> {
+    pub(crate) fn process_states(&self) -> Vec<(u32, char)> {
         tree::states(&self.tag)
     }
 
     /// Sends SIGTERM to its process tree. Fails if it was already reaped and has no descendants.
-    pub fn terminate(&self) -> std::io::Result<()> {
+    pub(crate) fn terminate(&self) -> std::io::Result<()> {
         self.record_peak_memory();
         if self.process_tree().iter().any(|pid| *pid != self.pid) {
             tree::signal_all(&self.tag, Signal::TERM);
@@ -270,7 +270,7 @@ impl LiveWorker {
     }
 
     /// Its peak resident memory in KiB, if it was alive when it was killed or terminated.
-    pub fn peak_rss_kib(&self) -> Option<u64> {
+    pub(crate) fn peak_rss_kib(&self) -> Option<u64> {
         self.peak_memory_kib.get().copied()
     }
 
@@ -282,7 +282,7 @@ impl LiveWorker {
     }
 
     /// The last lines of its stderr and, for an unmodified service, of its stdout.
-    pub fn log_tail(&self) -> String {
+    pub(crate) fn log_tail(&self) -> String {
         let tail = self.tail.lines.lock();
         tail.iter().cloned().collect::<Vec<_>>().join("\n")
     }

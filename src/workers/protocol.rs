@@ -13,9 +13,9 @@ use crate::suite::model::{Limits, OnDeadLetterFailure, SubscriptionType};
 use crate::suite::workload::PublishAttribute;
 use crate::wait::MAX_DEADLINE_FACTOR;
 
-pub const PROTOCOL_VERSION: u32 = 1;
+pub(crate) const PROTOCOL_VERSION: u32 = 1;
 /// The longest line that a worker may write.
-pub const LINE_BYTES_MAX: usize = 64 * 1024;
+pub(crate) const LINE_BYTES_MAX: usize = 64 * 1024;
 /// The capability of a producer that accepts [`ToWorker::StartStreamed`].
 pub(crate) const STREAMED_WORKLOAD: &str = "streamed_workload";
 /// The capability of a producer whose items can name their topic and its schema.
@@ -31,7 +31,7 @@ const MESSAGES_PER_SECOND: u64 = 100;
 const LIFECYCLE_MESSAGES: u64 = 1000;
 
 /// The most messages that one worker process may send in a scenario with these limits.
-pub fn message_limit(limits: &Limits) -> u64 {
+pub(crate) fn message_limit(limits: &Limits) -> u64 {
     let for_deliveries = limits.deliveries.saturating_mul(MESSAGES_PER_DELIVERY);
     let for_retries = u64::from(limits.deadline_s * MAX_DEADLINE_FACTOR) * MESSAGES_PER_SECOND;
     for_deliveries.saturating_add(for_retries).saturating_add(LIFECYCLE_MESSAGES)
@@ -40,7 +40,7 @@ pub fn message_limit(limits: &Limits) -> u64 {
 /// A message from the runner to a worker.
 #[derive(Debug, Clone, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-pub enum ToWorker {
+pub(crate) enum ToWorker {
     /// Configures the worker, after its `hello`.
     Start(Box<StartMessage>),
     /// Releases a handler that is paused at a failpoint.
@@ -53,11 +53,11 @@ pub enum ToWorker {
 
 /// A worker's whole configuration. Sections that its role does not use are null or empty.
 #[derive(Debug, Clone, Serialize)]
-pub struct StartMessage {
+pub(crate) struct StartMessage {
     pub worker: String,
-    pub incarnation: u32,
+    pub(crate) incarnation: u32,
     pub role: Role,
-    pub pattern: Option<String>,
+    pub(crate) pattern: Option<String>,
     pub broker: BrokerAddress,
     pub database: Option<DatabaseAddress>,
     /// The mock payment provider, if the scenario has one.
@@ -67,62 +67,62 @@ pub struct StartMessage {
     pub target: Option<TargetConfig>,
     pub dead_letter: Option<DeadLetterConfig>,
     pub options: Properties,
-    pub behaviour: BehaviourTable,
-    pub armed: Vec<ArmedFailpoint>,
+    pub(crate) behaviour: BehaviourTable,
+    pub(crate) armed: Vec<ArmedFailpoint>,
     pub workload: Vec<WorkItem>,
-    pub redrive: Option<RedriveConfig>,
+    pub(crate) redrive: Option<RedriveConfig>,
     /// Omitted unless used, because few workers support it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outbox: Option<OutboxConfig>,
 }
 
 #[derive(Debug, Clone, Serialize)]
-pub struct BrokerAddress {
+pub(crate) struct BrokerAddress {
     pub kind: BrokerKind,
     pub url: String,
 }
 
 #[derive(Debug, Clone, Serialize)]
-pub struct DatabaseAddress {
+pub(crate) struct DatabaseAddress {
     pub url: String,
     pub schema: String,
 }
 
 #[derive(Debug, Clone, Serialize)]
-pub struct ProviderAddress {
+pub(crate) struct ProviderAddress {
     /// The `host:port` of its HTTP/1.1 server.
     pub address: String,
 }
 
 /// The topic that a worker consumes.
 #[derive(Debug, Clone, Serialize)]
-pub struct SourceConfig {
+pub(crate) struct SourceConfig {
     pub topic: String,
     pub subscription: String,
-    pub subscription_type: Option<SubscriptionType>,
+    pub(crate) subscription_type: Option<SubscriptionType>,
     /// The name under which effects are stored.
     pub destination: String,
 }
 
 /// The topic that a worker publishes to.
 #[derive(Debug, Clone, Serialize)]
-pub struct TargetConfig {
+pub(crate) struct TargetConfig {
     pub topic: String,
 }
 
 #[derive(Debug, Clone, Serialize)]
-pub struct DeadLetterConfig {
+pub(crate) struct DeadLetterConfig {
     pub topic: String,
     pub mode: crate::suite::model::DeadLetterMode,
-    pub max_deliveries: u32,
-    pub on_failure: OnDeadLetterFailure,
+    pub(crate) max_deliveries: u32,
+    pub(crate) on_failure: OnDeadLetterFailure,
 }
 
 /// Overrides how the handler treats an event. The first rule that is not used up applies.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct BehaviourRule {
+pub(crate) struct BehaviourRule {
     /// The keyword of the behaviour, such as `fail`.
-    pub does: &'static str,
+    pub(crate) does: &'static str,
     /// The duration, for a behaviour that has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ms: Option<u64>,
@@ -133,7 +133,7 @@ pub struct BehaviourRule {
 
 impl BehaviourRule {
     /// Relative durations must already be resolved.
-    pub fn from_handler_rule(rule: &HandlerRule) -> Self {
+    pub(crate) fn from_handler_rule(rule: &HandlerRule) -> Self {
         let does = match rule.does {
             HandlerAction::Ok => "ok",
             HandlerAction::Fail => "fail",
@@ -156,31 +156,31 @@ impl BehaviourRule {
 
 /// Rules by event id. An event without rules follows the worker's pattern.
 #[derive(Debug, Clone, Default, Serialize)]
-pub struct BehaviourTable {
+pub(crate) struct BehaviourTable {
     pub events: BTreeMap<String, Vec<BehaviourRule>>,
 }
 
 /// A failpoint at which the worker must pause. `None` matches any event or delivery.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct ArmedFailpoint {
+pub(crate) struct ArmedFailpoint {
     pub point: Failpoint,
     pub event: Option<String>,
     pub delivery: Option<u32>,
 }
 
 #[derive(Debug, Clone, Serialize)]
-pub struct WorkItem {
+pub(crate) struct WorkItem {
     pub event: String,
     pub key: Option<String>,
     /// A binary key, instead of `key`. Needs the capability `raw_fields`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub key_base64: Option<String>,
+    pub(crate) key_base64: Option<String>,
     /// Base64.
     pub payload: String,
     pub properties: Properties,
     /// Names and Base64 values of headers that precede `properties`. Needs `raw_fields` too.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub raw_headers: Vec<(String, String)>,
+    pub(crate) raw_headers: Vec<(String, String)>,
     /// Omitted unless used, because workers reject unknown fields.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub attributes: Option<ItemAttributes>,
@@ -193,7 +193,7 @@ pub struct WorkItem {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct ItemSchema {
+pub(crate) struct ItemSchema {
     /// Pulsar's name of the schema type: `AVRO`, `PROTOBUF_NATIVE`, `JSON` or `STRING`.
     #[serde(rename = "type")]
     pub(crate) kind: &'static str,
@@ -202,7 +202,7 @@ pub struct ItemSchema {
 
 /// How a work item is published. Each field needs a capability.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct ItemAttributes {
+pub(crate) struct ItemAttributes {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     null_value: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -233,22 +233,22 @@ impl ItemAttributes {
 
 /// The outbox table that an application writes to and a relay publishes from.
 #[derive(Debug, Clone, Serialize)]
-pub struct OutboxConfig {
+pub(crate) struct OutboxConfig {
     pub table: String,
 }
 
 #[derive(Debug, Clone, Serialize)]
-pub struct RedriveConfig {
+pub(crate) struct RedriveConfig {
     pub id: String,
     /// The size of the canary batch.
-    pub pilot: u32,
-    pub rate_per_s: u32,
+    pub(crate) pilot: u32,
+    pub(crate) rate_per_s: u32,
 }
 
 /// A message from a worker to the runner.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
-pub enum FromWorker {
+pub(crate) enum FromWorker {
     Hello {
         protocol: u32,
         language: String,
@@ -297,14 +297,14 @@ pub enum FromWorker {
 /// The client library that a worker actually loaded.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct LoadedClient {
-    pub library: String,
+pub(crate) struct LoadedClient {
+    pub(crate) library: String,
     pub version: String,
-    pub native: Option<String>,
+    pub(crate) native: Option<String>,
 }
 
 /// Parses one line of a worker's stdout.
-pub fn parse_message(line: &str) -> Result<FromWorker, String> {
+pub(crate) fn parse_message(line: &str) -> Result<FromWorker, String> {
     serde_json::from_str(line).map(without_unknown_offset).map_err(|error| {
         let excerpt: String = line.chars().take(200).flat_map(char::escape_default).collect();
         format!(

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, ChildStderr, Stdio};
 use std::time::{Duration, Instant};
 
-use ackproof::wait::{self, PollOutcome};
+use ackproof::internals::{PollOutcome, wait_until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
@@ -58,7 +58,7 @@ pub(super) fn send_signal(child: &Child, signal: Signal) {
 pub(super) fn eventually(description: &str, condition: impl Fn() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(120);
     let interval = Duration::from_millis(5);
-    let polling = wait::until(description, deadline, interval, || async {
+    let polling = wait_until(description, deadline, interval, || async {
         if condition() {
             PollOutcome::Done(())
         } else {

@@ -6,14 +6,13 @@ use std::path::Path;
 use std::process::{Command, Output};
 use std::sync::LazyLock;
 
-use ackproof::checks::{AlwaysOn, CHECKS, CheckSpec, FindingResult, check_names};
-use ackproof::cli::explain::{Explanations, keyword_index, list};
-use ackproof::cli::validate::validate;
-use ackproof::names;
-use ackproof::spec::FaultSpec;
-use ackproof::suite::options::WORKER_OPTIONS;
-use ackproof::suite::schema::{FileKind, schema_of};
-use ackproof::suite::vocabulary::{CAPABILITIES, CLAUSES, patterns};
+use ackproof::internals::{
+    AlwaysOn, BrokerKind, CAPABILITIES, CHECKS, CLAUSES, CallOutcome, CheckSpec, EventSet,
+    EvidenceSource, Explanations, Failpoint, FaultSpec, FileKind, FindingResult, Level, Operation,
+    Role, ServerKind, TopicRole, WORKER_OPTIONS, check_names, keyword_index, list_keywords,
+    patterns, schema_of, validate_command,
+};
+use ackproof::{Cause, Outcome};
 use schemars::JsonSchema;
 
 /// The explanation of a keyword, with examples from the shipped suites.
@@ -67,18 +66,18 @@ fn every_schema_keyword_has_a_description_and_a_location() {
 #[test]
 fn every_enumerated_value_is_explained_and_listed() {
     let mut keywords: BTreeSet<String> = BTreeSet::new();
-    keywords.extend(variant_names::<names::BrokerKind>());
-    keywords.extend(variant_names::<names::ServerKind>());
-    keywords.extend(variant_names::<names::Failpoint>());
-    keywords.extend(variant_names::<names::Role>());
-    keywords.extend(variant_names::<names::Operation>());
-    keywords.extend(variant_names::<names::CallOutcome>());
-    keywords.extend(variant_names::<names::EventSet>());
-    keywords.extend(variant_names::<names::EvidenceSource>());
-    keywords.extend(variant_names::<names::TopicRole>());
-    keywords.extend(variant_names::<names::Outcome>());
-    keywords.extend(variant_names::<names::Cause>());
-    keywords.extend(variant_names::<names::Level>());
+    keywords.extend(variant_names::<BrokerKind>());
+    keywords.extend(variant_names::<ServerKind>());
+    keywords.extend(variant_names::<Failpoint>());
+    keywords.extend(variant_names::<Role>());
+    keywords.extend(variant_names::<Operation>());
+    keywords.extend(variant_names::<CallOutcome>());
+    keywords.extend(variant_names::<EventSet>());
+    keywords.extend(variant_names::<EvidenceSource>());
+    keywords.extend(variant_names::<TopicRole>());
+    keywords.extend(variant_names::<Outcome>());
+    keywords.extend(variant_names::<Cause>());
+    keywords.extend(variant_names::<Level>());
     keywords.extend(variant_names::<CheckSpec>());
     keywords.extend(variant_names::<FaultSpec>().into_iter().filter(|name| name != "skew"));
     keywords.extend(variant_names::<AlwaysOn>());
@@ -87,7 +86,7 @@ fn every_enumerated_value_is_explained_and_listed() {
     keywords.extend(CAPABILITIES.iter().map(|(name, _)| (*name).to_owned()));
     keywords.extend(patterns().map(|(name, _)| name.to_owned()));
     keywords.extend(FileKind::ALL.into_iter().map(|kind| kind.name().to_owned()));
-    let listing = list();
+    let listing = list_keywords();
     let explanations = without_suites();
     for keyword in keywords {
         explanations.explain(&keyword).unwrap();
@@ -178,7 +177,7 @@ fn unknown_keyword_gets_suggestions() {
 fn executable_prints_the_keyword_list_explanations_and_schemas() {
     let listed = run(&["explain"]);
     assert_eq!(listed.status.code(), Some(0));
-    assert_eq!(String::from_utf8(listed.stdout).unwrap(), list());
+    assert_eq!(String::from_utf8(listed.stdout).unwrap(), list_keywords());
     let explained = run(&["explain", "hot_loop"]);
     assert_eq!(explained.status.code(), Some(0));
     let description = keyword_index().lookup("hot_loop")[0].meaning.clone();
@@ -196,7 +195,7 @@ fn executable_prints_the_keyword_list_explanations_and_schemas() {
 #[test]
 fn skew_parses_but_is_not_listed_or_suggested() {
     let suggestions = String::from_utf8(run(&["explain", "skwe"]).stderr).unwrap();
-    for text in [list(), explanation("faults"), explanation("worker"), suggestions] {
+    for text in [list_keywords(), explanation("faults"), explanation("worker"), suggestions] {
         assert!(!text.is_empty() && !text.contains("skew") && !text.contains("by_s"), "{text}");
     }
     assert!(explanation("skew").starts_with("skew  (not implemented)"));
@@ -207,7 +206,7 @@ fn skew_parses_but_is_not_listed_or_suggested() {
     let validate_with_fault = |name: &str| {
         let fault = format!("    faults:\n      - {name}: {{id: a, worker: consumer, by_s: 1}}\n");
         std::fs::write(&path, suite.replace("    faults:\n", &fault)).unwrap();
-        validate(&[&path])
+        validate_command(&[&path])
     };
     assert_eq!(validate_with_fault("skew").scenarios, 1);
     let text = validate_with_fault("skwe").text();

@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use ackproof::checks::{AlwaysOn, CheckSpec, Finding, FindingResult, Scope, check_names};
-use ackproof::evidence::History;
-use ackproof::names::serialized_name;
+use ackproof::internals::{
+    AlwaysOn, CheckSpec, Finding, FindingResult, History, Scope, check_names, serialized_name,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::golden_file::assert_golden;

@@ -12,13 +12,11 @@
 
 use std::collections::BTreeMap;
 
-use ackproof::evidence::History;
-use ackproof::evidence::cursor::{Cursor, EntryId};
-use ackproof::evidence::event::{
-    AuditRow, CallResult, Event, Exit, FailpointHit, FaultProbe, FaultStage, FaultStep, LogEntry,
-    PlannedEvent, ProbeTiming, Process, ReadKind, Record, SettleStep, TopicCounts,
+use ackproof::internals::{
+    AuditRow, CallOutcome, CallResult, Cursor, EntryId, Event, Exit, Failpoint, FailpointHit,
+    FaultProbe, FaultStage, FaultStep, History, LogEntry, Operation, PlannedEvent, ProbeTiming,
+    Process, ReadKind, Record, Role, RowStatus, SettleStep, TopicCounts, TopicRole,
 };
-use ackproof::names::{CallOutcome, Failpoint, Operation, Role, RowStatus, TopicRole};
 
 /// The consumer group or subscription of every history that needs only one.
 pub const DESTINATION: &str = "shop";

@@ -6,11 +6,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use ackproof::cli::init::{InitOptions, files};
-use ackproof::names::BrokerKind;
-use ackproof::suite;
-use ackproof::suite::pins::PinsFile;
-use ackproof::suite::schema::{FileKind, schema};
+use ackproof::internals::{BrokerKind, FileKind, InitOptions, PinsFile, init_files, schema};
+use ackproof::load;
 use serde_json::{Value, json};
 
 #[track_caller]
@@ -52,7 +49,7 @@ fn starter_suite_validates_and_plans_for_every_client() {
         assert_contains(&plan, "profile quick");
         assert_contains(&plan, &format!("cells ({})", count_clients(checkout, broker)));
         assert_contains(&plan, &format!("killed-before-ack@{broker}-"));
-        let loaded = suite::load(&[&dir]);
+        let loaded = load(&[&dir]);
         let topology = &loaded.suites[0].file.scenarios[0].value.topology;
         assert_eq!(topology.partitions.to_string(), partitions);
     }
@@ -61,7 +58,7 @@ fn starter_suite_validates_and_plans_for_every_client() {
 #[test]
 fn starter_files_match_the_schemas_that_come_with_them() {
     for broker in [BrokerKind::Kafka, BrokerKind::Pulsar] {
-        let written = files(InitOptions { broker, partitions: 2 });
+        let written = init_files(InitOptions { broker, partitions: 2 });
         let mut checked = 0;
         for (name, text) in written.iter().filter(|(name, _)| name.ends_with(".yaml")) {
             let value: Value = serde_saphyr::from_str(text).unwrap();
@@ -84,7 +81,7 @@ fn starter_files_match_the_schemas_that_come_with_them() {
 
 #[test]
 fn starter_pins_have_the_shipped_version_sets() {
-    let written = files(InitOptions { broker: BrokerKind::Kafka, partitions: 3 });
+    let written = init_files(InitOptions { broker: BrokerKind::Kafka, partitions: 3 });
     let (_, starter_text) = written.iter().find(|(name, _)| *name == "pins.yaml").unwrap();
     let starter: PinsFile = serde_saphyr::from_str(starter_text).unwrap();
     let shipped_text = fs::read_to_string("suites/pins.yaml").unwrap();

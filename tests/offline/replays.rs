@@ -10,11 +10,10 @@ use std::path::Path;
 
 use crate::golden_file::assert_golden;
 use crate::history_builder::HistoryBuilder;
-use ackproof::checks::{CheckSpec, FindingResult, Scope};
-use ackproof::evidence::History;
-use ackproof::names::Role;
-use ackproof::suite::model::{PhaseEndCondition, ResourcePresence, Scenario};
-use ackproof::suite::{LoadedFiles, load};
+use ackproof::internals::{
+    CheckSpec, FindingResult, History, PhaseEndCondition, ResourcePresence, Role, Scenario, Scope,
+};
+use ackproof::{LoadedFiles, load};
 
 /// The histories of one upstream bug, with and without its fix.
 pub struct BugReplay {

@@ -12,10 +12,11 @@ mod xmllint;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use ackproof::names::Outcome;
-use ackproof::reports::console::{self, Style};
-use ackproof::reports::{self, json, junit, markdown};
-use ackproof::verdict::{RunReport, Summary};
+use ackproof::internals::{
+    Document, Style, json_document, render_console, render_json, render_junit, render_markdown,
+    write_reports,
+};
+use ackproof::{Outcome, RunReport, Summary};
 use quick_xml::events::Event;
 use serde_json::Value;
 
@@ -45,16 +46,16 @@ fn assert_golden_report(name: &str, text: &str) {
 }
 
 fn console_text(report: &RunReport) -> String {
-    console::render(report, Path::new("out"), Style::Plain)
+    render_console(report, Path::new("out"), Style::Plain)
 }
 
 #[test]
 fn every_sample_matches_its_golden_files() {
     for name in SAMPLES {
         let report = sample(name);
-        assert_golden_report(&format!("{name}.junit"), &junit::render(&report).unwrap());
-        assert_golden_report(&format!("{name}.report"), &json::render(&report).unwrap());
-        assert_golden_report(&format!("{name}.summary"), &markdown::render(&report));
+        assert_golden_report(&format!("{name}.junit"), &render_junit(&report).unwrap());
+        assert_golden_report(&format!("{name}.report"), &render_json(&report).unwrap());
+        assert_golden_report(&format!("{name}.summary"), &render_markdown(&report));
         assert_golden_report(&format!("{name}.console"), &console_text(&report));
     }
 }
@@ -90,7 +91,7 @@ fn junit_statuses(xml: &str) -> Vec<Vec<String>> {
 
 #[test]
 fn each_outcome_maps_to_a_junit_status() {
-    let statuses = |name: &str| junit_statuses(&junit::render(&sample(name)).unwrap());
+    let statuses = |name: &str| junit_statuses(&render_junit(&sample(name)).unwrap());
     assert_eq!(statuses("pass-with-hazard"), [[""; 0]; 2]);
     assert_eq!(statuses("known"), [["skipped"]]);
     assert_eq!(statuses("strict-and-partial"), [["failure"]]);
@@ -105,24 +106,24 @@ fn empty_run_does_not_pass() {
     let mut report = sample("known");
     report.cells.clear();
     report.summary = Summary::default();
-    assert_eq!(junit_statuses(&junit::render(&report).unwrap()), [["error"]]);
-    assert!(markdown::render(&report).starts_with("# ackproof: no conclusive results\n"));
+    assert_eq!(junit_statuses(&render_junit(&report).unwrap()), [["error"]]);
+    assert!(render_markdown(&report).starts_with("# ackproof: no conclusive results\n"));
     let text = console_text(&report);
     assert!(text.contains("no conclusive results; cells: 0\n"), "{text}");
 }
 
 #[test]
 fn undecided_cell_shows_no_metrics() {
-    let xml = junit::render(&sample("unsupported")).unwrap();
+    let xml = render_junit(&sample("unsupported")).unwrap();
     assert!(xml.contains("name=\"lost\" value=\"not decided\""), "{xml}");
-    assert!(markdown::render(&sample("unsupported")).contains("| - / - | - | - | - | - |"));
+    assert!(render_markdown(&sample("unsupported")).contains("| - / - | - | - | - | - |"));
 }
 
 #[test]
 fn known_issue_is_described_but_not_reported_as_a_failure() {
     let report = sample("known");
-    let xml = junit::render(&report).unwrap();
-    let summary = markdown::render(&report);
+    let xml = render_junit(&report).unwrap();
+    let summary = render_markdown(&report);
     let console = console_text(&report);
     for text in [&xml, &summary, &console] {
         for detail in ["1234", "2030-12-31", "4.2.4", "starts again after an unload"] {
@@ -140,7 +141,7 @@ fn known_issue_is_described_but_not_reported_as_a_failure() {
 
 #[test]
 fn junit_error_has_the_cause_as_its_type() {
-    let xml = junit::render(&sample("inconclusive-each-cause")).unwrap();
+    let xml = render_junit(&sample("inconclusive-each-cause")).unwrap();
     for cell in sample("inconclusive-each-cause").cells {
         let attribute = format!("type=\"{}\"", cell.cause.unwrap());
         assert!(xml.contains(&attribute), "{attribute} is missing");
@@ -155,7 +156,7 @@ fn is_xml_char(c: char) -> bool {
 #[test]
 fn every_junit_report_is_strict_xml() {
     for name in SAMPLES {
-        let xml = junit::render(&sample(name)).unwrap();
+        let xml = render_junit(&sample(name)).unwrap();
         assert!(xml.chars().all(is_xml_char), "{name}");
         assert!(!junit_statuses(&xml).is_empty(), "{name}");
     }
@@ -181,7 +182,7 @@ fn junit_with_every_code_point() -> String {
             cell
         })
         .collect();
-    junit::render(&report).unwrap()
+    render_junit(&report).unwrap()
 }
 
 #[test]
@@ -196,7 +197,7 @@ fn megabytes_of_worker_output_are_truncated() {
     report.cells[0].reason = huge.clone();
     report.cells[0].findings[1].observed = huge.clone();
     report.cells[0].reproduce = huge;
-    let texts = [junit::render(&report).unwrap(), markdown::render(&report), console_text(&report)];
+    let texts = [render_junit(&report).unwrap(), render_markdown(&report), console_text(&report)];
     for text in texts {
         assert!(text.len() < 200_000, "{} bytes", text.len());
         assert!(text.contains("more characters)"));
@@ -208,7 +209,7 @@ fn megabytes_of_worker_output_are_truncated() {
 #[test]
 fn control_characters_do_not_reach_the_terminal() {
     let report = sample("hostile-strings");
-    let text = console::render(&report, Path::new("o\u{1b}[2Jut"), Style::Plain);
+    let text = render_console(&report, Path::new("o\u{1b}[2Jut"), Style::Plain);
     let control_character = text.chars().find(|c| c.is_control() && *c != '\n');
     assert_eq!(control_character, None, "{text:?}");
     assert!(!text.contains('\u{202e}'));
@@ -218,7 +219,7 @@ fn control_characters_do_not_reach_the_terminal() {
 #[test]
 fn only_escape_sequences_are_the_outcome_colours() {
     let report = sample("hostile-strings");
-    let text = console::render(&report, Path::new("out"), Style::Coloured);
+    let text = render_console(&report, Path::new("out"), Style::Coloured);
     let codes: Vec<_> = text.split('\u{1b}').skip(1).map(|rest| &rest[..4]).collect();
     assert!(!codes.is_empty());
     let is_red_or_reset = |code: &str| code.starts_with("[31m") || code.starts_with("[0m");
@@ -239,7 +240,7 @@ fn without_code(markdown: &str) -> String {
 
 #[test]
 fn external_text_cannot_inject_markdown() {
-    let text = markdown::render(&sample("hostile-strings"));
+    let text = render_markdown(&sample("hostile-strings"));
     for tag in ["<script", "<img", "<b>"] {
         assert!(!without_code(&text).contains(tag), "{tag} in {text}");
     }
@@ -330,7 +331,7 @@ fn report_schema() -> Value {
 }
 
 fn json_report(name: &str) -> Value {
-    serde_json::from_str(&json::render(&sample(name)).unwrap()).unwrap()
+    serde_json::from_str(&render_json(&sample(name)).unwrap()).unwrap()
 }
 
 #[test]
@@ -404,9 +405,9 @@ fn every_schema_object_is_closed_and_requires_all_its_properties() {
 fn json_report_round_trips() {
     for name in SAMPLES {
         let report = sample(name);
-        let text = json::render(&report).unwrap();
-        let parsed: json::Document = serde_json::from_str(&text).unwrap();
-        assert_eq!(parsed, json::document(&report), "{name}");
+        let text = render_json(&report).unwrap();
+        let parsed: Document = serde_json::from_str(&text).unwrap();
+        assert_eq!(parsed, json_document(&report), "{name}");
     }
 }
 
@@ -424,10 +425,10 @@ fn file_names(dir: &Path) -> Vec<String> {
 fn output_directory_contains_only_the_reports() {
     let dir = tempfile::tempdir().unwrap();
     let out = dir.path().join("a/b");
-    reports::write_all(&out, &sample("known")).unwrap();
+    write_reports(&out, &sample("known")).unwrap();
     assert_eq!(file_names(&out), ["index.html", "junit.xml", "report.json", "summary.md"]);
     let first = fs::read(out.join("report.json")).unwrap();
-    reports::write_all(&out, &sample("known")).unwrap();
+    write_reports(&out, &sample("known")).unwrap();
     assert_eq!(fs::read(out.join("report.json")).unwrap(), first);
 }
 
@@ -436,7 +437,7 @@ fn unwritable_report_does_not_prevent_the_others() {
     let dir = tempfile::tempdir().unwrap();
     // A directory in the file's place makes the rename fail, even for root.
     fs::create_dir_all(dir.path().join("junit.xml/in-the-way")).unwrap();
-    let error = reports::write_all(dir.path(), &sample("known")).unwrap_err();
+    let error = write_reports(dir.path(), &sample("known")).unwrap_err();
     assert!(error.to_string().starts_with("cannot write junit.xml: "), "{error}");
     assert_eq!(file_names(dir.path()), ["index.html", "junit.xml", "report.json", "summary.md"]);
     assert!(dir.path().join("junit.xml").is_dir());

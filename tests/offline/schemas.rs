@@ -8,14 +8,11 @@ mod ignored_keys;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-use ackproof::reports::conformance::Conformance;
-use ackproof::suite;
-use ackproof::suite::deviations::DeviationsFile;
-use ackproof::suite::manifest::WorkerManifest;
-use ackproof::suite::model::SuiteFile;
-use ackproof::suite::pins::{PinsFile, ProfileFile};
-use ackproof::suite::schema::{FileKind, schema, schema_of};
-use ackproof::suite::vocabulary::is_id;
+use ackproof::internals::{
+    Conformance, DeviationsFile, FileKind, PinsFile, ProfileFile, SuiteFile, WorkerManifest, is_id,
+    schema, schema_of,
+};
+use ackproof::load;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
@@ -119,7 +116,7 @@ fn every_valid_file_matches_its_schema_after_expansion() {
         "fixtures/workers/rust/worker.yaml",
         "fixtures/suites/short",
     ] {
-        let loaded = suite::load(&[path]);
+        let loaded = load(&[path]);
         assert!(loaded.problems.is_empty(), "{:?}", loaded.problems);
         let suites = loaded.suites.iter().map(|file| &file.source);
         let pins = loaded.pins.iter().map(|file| &file.source);
@@ -172,7 +169,7 @@ fn schema_rejects_every_file_that_does_not_deserialize() {
         }
         let Some(file) = read_yaml(&path) else { continue };
         // A scenario that omits keys deserializes only with the loader's defaults.
-        let is_suite = !suite::load(&[&path]).suites.is_empty();
+        let is_suite = !load(&[&path]).suites.is_empty();
         if is_suite || kind_of(&file).is_some_and(|kind| deserializes(kind, &text)) {
             continue;
         }
@@ -224,7 +221,7 @@ proptest! {
 
     #[test]
     fn schema_and_validation_accept_the_same_ids(text in "[a-zA-Z0-9_. é-]{0,64}") {
-        let pattern = json!({"pattern": ackproof::names::ID_PATTERN});
+        let pattern = json!({"pattern": ackproof::internals::ID_PATTERN});
         let is_match = jsonschema::draft202012::is_valid(&pattern, &json!(text));
         prop_assert_eq!(is_match, is_id(&text));
     }

@@ -15,11 +15,11 @@ mod traffic;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use ackproof::cli;
-use ackproof::cli::validate::validate;
-use ackproof::plan::{Request, SubjectMode};
-use ackproof::suite::manifest::{self, WorkerManifest};
-use ackproof::suite::{self, LoadedFiles, Problem};
+use ackproof::internals::{
+    SubjectMode, WorkerManifest, load_manifest, plan_command, plan_table, validate,
+    validate_command,
+};
+use ackproof::{LoadedFiles, Problem, Request, load};
 use proptest::prelude::*;
 
 use crate::golden_file::assert_golden;
@@ -42,7 +42,7 @@ fn invalid_files_produce_their_golden_diagnostics() {
     let fixtures = list_fixtures(INVALID);
     assert!(fixtures.len() > 40, "{} fixtures are too few", fixtures.len());
     for path in fixtures {
-        let validation = validate(&[&path]);
+        let validation = validate_command(&[&path]);
         assert!(!validation.problems.is_empty(), "{} has no problem at all", path.display());
         assert_golden(path.with_extension("txt"), &validation.text());
     }
@@ -54,7 +54,7 @@ fn dangling_link_diagnostics() -> String {
     let directory = tempfile::tempdir().unwrap();
     let link = directory.path().join("unreadable-file.yaml");
     std::os::unix::fs::symlink("nowhere.yaml", &link).unwrap();
-    let validation = validate(&[&link]);
+    let validation = validate_command(&[&link]);
     assert_eq!(validation.problems.len(), 1, "{}", validation.text());
     validation.text().replace(link.to_str().unwrap(), DANGLING_LINK)
 }
@@ -66,7 +66,7 @@ fn a_dangling_link_produces_its_golden_diagnostics() {
 
 /// The fixture worker without its list of client options, so that it accepts any option.
 fn fixture_worker() -> WorkerManifest {
-    let mut worker = manifest::load(Path::new(&format!("{VALID}/worker.yaml"))).unwrap();
+    let mut worker = load_manifest(Path::new(&format!("{VALID}/worker.yaml"))).unwrap();
     for client in worker.clients.values_mut() {
         client.options = None;
     }
@@ -97,8 +97,8 @@ fn plan_request(sets: &[&str], manifests: Vec<WorkerManifest>) -> Request {
 fn the_quick_plan_matches_its_golden_file() {
     let mut request = plan_request(&["current", "previous"], vec![fixture_worker()]);
     request.profile = Some("quick".to_owned());
-    let plan = cli::plan::plan(&["suites"], request).unwrap();
-    let table = cli::plan::table(&plan);
+    let plan = plan_command(&["suites"], request).unwrap();
+    let table = plan_table(&plan);
     // The first line has the suite hash, which changes even with a comment.
     let (_, table) = table.split_once('\n').unwrap();
     assert_golden(Path::new("fixtures/suites/quick-plan.txt"), table);
@@ -108,7 +108,7 @@ fn the_quick_plan_matches_its_golden_file() {
 fn the_plan_table_lists_known_deviations_and_version_specific_checks() {
     let mut request = plan_request(&["old"], Vec::new());
     request.filters = vec!["id(example/by-version)".to_owned()];
-    let table = cli::plan::table(&cli::plan::plan(&[VALID], request).unwrap());
+    let table = plan_table(&plan_command(&[VALID], request).unwrap());
     let line = table.lines().find(|line| line.contains("by-version@kafka-4.1.2+rdkafka-")).unwrap();
     let notes = "controls: no-inbox; known deviation: drained; known deviation: effects; \
                  version-specific: deliveries; version-specific: effects; version-specific: \
@@ -121,7 +121,7 @@ fn the_plan_table_lists_known_deviations_and_version_specific_checks() {
 #[test]
 fn valid_files_have_no_problems() {
     for directory in [VALID, "suites", "fixtures/suites/behaviours"] {
-        let validation = validate(&[directory]);
+        let validation = validate_command(&[directory]);
         assert!(validation.problems.is_empty(), "{}", validation.text());
         assert!(validation.scenarios > 0);
     }
@@ -130,8 +130,8 @@ fn valid_files_have_no_problems() {
 #[test]
 fn validation_reports_the_problems_of_every_file() {
     let separately: usize =
-        list_fixtures(INVALID).iter().map(|path| validate(&[path]).problems.len()).sum();
-    let together = validate(&[INVALID]).problems.len();
+        list_fixtures(INVALID).iter().map(|path| validate_command(&[path]).problems.len()).sum();
+    let together = validate_command(&[INVALID]).problems.len();
     // Together there are more, because most fixtures define the same id, `example/one`.
     assert!(together > separately, "{together} together, {separately} separately");
 }
@@ -144,12 +144,12 @@ fn messages(problems: &[Problem]) -> Vec<&str> {
 fn unreadable_files_are_reported_as_problems() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name);
-    assert_eq!(validate(&[directory.path()]).problems.len(), 1, "an empty directory");
-    assert_eq!(validate(&[path("absent.yaml")]).problems.len(), 1, "a missing file");
+    assert_eq!(validate_command(&[directory.path()]).problems.len(), 1, "an empty directory");
+    assert_eq!(validate_command(&[path("absent.yaml")]).problems.len(), 1, "a missing file");
     std::fs::write(path("binary.yaml"), [0xFF, 0xFE, 0x00]).unwrap();
     std::fs::write(path("large.yaml"), vec![b'#'; 2 * 1024 * 1024]).unwrap();
     std::fs::write(path("ignored.txt"), "kind: [").unwrap();
-    let problems = validate(&[directory.path()]).problems;
+    let problems = validate_command(&[directory.path()]).problems;
     let expected = [
         "invalid UTF-16LE on line 1: save the file as UTF-8 text",
         "it is larger than 1 MiB, the limit for ackproof's YAML files: split the file",
@@ -169,7 +169,7 @@ fn only_about_a_thousand_problems_of_a_file_are_reported() {
     ];
     for text in files {
         std::fs::write(&path, text).unwrap();
-        let problems = validate(&[&path]).problems;
+        let problems = validate_command(&[&path]).problems;
         let notice = "more than 1000 problems: the rest are omitted";
         assert!(messages(&problems).contains(&notice), "{}", problems.len());
         assert!((1_001..1_020).contains(&problems.len()), "{}", problems.len());
@@ -189,14 +189,14 @@ fn only_regular_files_are_read() {
     let smallest = std::fs::canonicalize(format!("{VALID}/smallest.yaml")).unwrap();
     std::os::unix::fs::symlink(smallest, path("link.yaml")).unwrap();
     std::fs::copy(format!("{VALID}/pins.yaml"), path("pins.yaml")).unwrap();
-    let validation = validate(&[directory.path()]);
+    let validation = validate_command(&[directory.path()]);
     let not_regular = "it is a pipe or a device, not a regular file: save its content to a file";
     let expected = ["no such file or directory", not_regular, not_regular, not_regular];
     assert_eq!(messages(&validation.problems), expected);
     assert_eq!(validation.scenarios, 1, "a link to a regular file is followed");
-    assert_eq!(validate(&[Path::new("/dev/zero")]).problems[0].message, not_regular);
-    assert_eq!(manifest::load(&pipe).unwrap_err()[0].message, not_regular);
-    assert_eq!(manifest::load(Path::new("/dev/zero")).unwrap_err()[0].message, not_regular);
+    assert_eq!(validate_command(&[Path::new("/dev/zero")]).problems[0].message, not_regular);
+    assert_eq!(load_manifest(&pipe).unwrap_err()[0].message, not_regular);
+    assert_eq!(load_manifest(Path::new("/dev/zero")).unwrap_err()[0].message, not_regular);
 }
 
 /// A diagnostic must not be able to move the terminal's cursor or reverse the text direction.
@@ -204,7 +204,7 @@ fn only_regular_files_are_read() {
 fn problems_show_no_unprintable_characters() {
     let is_unprintable = |c: char| (c.is_control() && c != '\n') || c == '\u{202E}';
     for path in list_fixtures(INVALID) {
-        for problem in validate(&[&path]).problems {
+        for problem in validate_command(&[&path]).problems {
             for text in [&*problem.rendered, &*problem.help, problem.message.as_str()] {
                 assert!(!text.contains(is_unprintable), "{text:?}");
             }
@@ -217,20 +217,20 @@ fn a_byte_order_mark_does_not_shift_columns() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("bom.yaml");
     std::fs::write(&path, "\u{FEFF}kind: sweet\n").unwrap();
-    let problems = validate(&[&path]).problems;
+    let problems = validate_command(&[&path]).problems;
     assert_eq!((problems[0].line, problems[0].column), (1, 7));
 }
 
 #[test]
 fn a_file_that_is_reached_twice_is_read_once() {
     let file = format!("{VALID}/smallest.yaml");
-    let validation = validate(&[VALID, file.as_str()]);
+    let validation = validate_command(&[VALID, file.as_str()]);
     assert!(validation.problems.is_empty(), "{}", validation.text());
 }
 
 #[test]
 fn each_shipped_suite_is_in_the_directory_of_its_property() {
-    for suite in &suite::load(&["suites"]).suites {
+    for suite in &load(&["suites"]).suites {
         let directory = Path::new(&suite.source.relative).parent().unwrap();
         assert_eq!(directory, Path::new(&suite.file.property.value), "{}", suite.source.display);
     }
@@ -239,10 +239,10 @@ fn each_shipped_suite_is_in_the_directory_of_its_property() {
 #[test]
 fn every_shipped_scenario_is_rejected_without_its_controls_or_checks() {
     let count_problems = |loaded: &LoadedFiles, message_part: &str| {
-        let problems = suite::validate(loaded);
+        let problems = validate(loaded);
         problems.iter().filter(|problem| problem.message.contains(message_part)).count()
     };
-    let mut without_controls = suite::load(&["suites"]);
+    let mut without_controls = load(&["suites"]);
     for suite in &mut without_controls.suites {
         for scenario in &mut suite.file.scenarios {
             scenario.value.controls.clear();
@@ -257,7 +257,7 @@ fn every_shipped_scenario_is_rejected_without_its_controls_or_checks() {
     let scenario_count = declared_count - scripts.count();
     assert!(count_problems(&without_controls, "a pass would prove nothing") >= scenario_count);
 
-    let mut without_checks = suite::load(&["suites"]);
+    let mut without_checks = load(&["suites"]);
     for suite in &mut without_checks.suites {
         for scenario in &mut suite.file.scenarios {
             scenario.value.checks.clear();
@@ -339,7 +339,7 @@ fn problems_outside_matrix(values: &[String], partitions: usize) -> Vec<(usize, 
     copy_fragments(directory.path());
     let path = directory.path().join("a.yaml");
     std::fs::write(&path, &text).unwrap();
-    let mut problems: Vec<_> = validate(&[&path])
+    let mut problems: Vec<_> = validate_command(&[&path])
         .problems
         .into_iter()
         .filter(|problem| !scenario_lines.contains(&problem.line))
@@ -363,8 +363,8 @@ proptest! {
         let path = directory.path().join("damaged.yaml");
         std::fs::write(&path, &text).unwrap();
         copy_fragments(directory.path());
-        let first = validate(&[&path]);
-        let second = validate(&[&path]);
+        let first = validate_command(&[&path]);
+        let second = validate_command(&[&path]);
         prop_assert_eq!(&first, &second);
         for problem in &first.problems {
             // A problem in a fragment is located in the fragment's file.

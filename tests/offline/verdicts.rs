@@ -25,12 +25,11 @@ mod validity;
 use crate::history_builder::*;
 use crate::run_fixture::assertions::*;
 use crate::run_fixture::*;
-use ackproof::checks::{Bound, FindingResult};
-use ackproof::evidence::event::{Event, Exit, FaultStage, ReadKind};
-use ackproof::names::{Cause, EventSet, Failpoint, Outcome};
-use ackproof::plan::UnitKind;
-use ackproof::spec::FaultSpec;
-use ackproof::suite::manifest::MissingCapability;
+use ackproof::internals::{
+    Bound, Event, EventSet, Exit, Failpoint, FaultSpec, FaultStage, FindingResult,
+    MissingCapability, ReadKind, UnitKind,
+};
+use ackproof::{Cause, Outcome};
 
 #[test]
 fn unmodified_fixture_passes() {

@@ -9,9 +9,9 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::PathBuf;
 
-use ackproof::names::ServerKind;
-use ackproof::wire::{
-    ConnectionParser, Direction, EventIndex, FRAME_MAX, Frame, TLS_KIND, UNKNOWN_KIND, frame_kinds,
+use ackproof::internals::{
+    ConnectionParser, Direction, EventIndex, FRAME_MAX, Frame, ServerKind, TLS_KIND, UNKNOWN_KIND,
+    frame_kinds,
 };
 use proptest::prelude::*;
 use proptest::test_runner::FileFailurePersistence::WithSource;
@@ -151,7 +151,7 @@ fn a_faked_response_has_the_kind_id_and_events_of_a_real_one() {
         let mut index = EventIndex::default();
         for (direction, bytes) in chunks {
             for frame in feed(&mut parser, direction, &bytes, &mut index) {
-                let is_fakeable = ackproof::wire::fakeable_kinds(server).contains(&frame.kind);
+                let is_fakeable = ackproof::internals::fakeable_kinds(server).contains(&frame.kind);
                 let faked = parser.success_response(&frame);
                 assert_eq!(faked.is_some(), is_fakeable, "{path}: {}", frame.kind);
                 // The response is empty if the client expects none.

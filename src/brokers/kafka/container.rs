@@ -94,7 +94,7 @@ const DEFAULTS: [(&str, &str); 22] = [
 /// Describes the container of a Kafka broker, which is also a controller.
 ///
 /// `settings` are broker properties such as `log.retention.ms`.
-pub fn server_spec(
+pub(crate) fn server_spec(
     pin: &str,
     settings: &BTreeMap<String, String>,
     addresses: ServerAddresses,

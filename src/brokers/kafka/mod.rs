@@ -36,7 +36,7 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
 use self::client::{ADMIN_TIMEOUT, ObserverConsumer, OffsetRanges, REQUEST_TIMEOUT, TopicState};
 use self::client_cache::ClientCache;
-pub use self::container::server_spec;
+pub(crate) use self::container::server_spec;
 pub(super) use self::failure::is_known_code;
 use self::failure::{RequestFailure, retry};
 use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, StoredMessage, UnitNames};
@@ -55,7 +55,7 @@ const CANNOT_CREATE_GROUP: &str =
     "Kafka cannot create a consumer group before its first member joins";
 
 /// Provisions, reads and administers a Kafka cluster through one bootstrap broker.
-pub struct KafkaObserver {
+pub(crate) struct KafkaObserver {
     bootstrap: String,
     /// Every broker has a replica of every partition, and the first is the preferred leader.
     broker_ids: Vec<i32>,
@@ -74,7 +74,7 @@ type TailCounts = HashMap<(String, String), (OffsetRanges, u64)>;
 
 impl KafkaObserver {
     /// `bootstrap` is the `host:port` of the observer listener of one of the cluster's brokers.
-    pub fn new(bootstrap: &str, broker_count: usize) -> Result<Self, BrokerError> {
+    pub(crate) fn new(bootstrap: &str, broker_count: usize) -> Result<Self, BrokerError> {
         Ok(Self::with_group(bootstrap, broker_count, OBSERVER_GROUP.to_owned()))
     }
 

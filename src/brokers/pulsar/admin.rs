@@ -49,17 +49,17 @@ pub(super) struct AdminResponse {
 }
 
 impl AdminResponse {
-    pub fn is_success(&self) -> bool {
+    pub(crate) fn is_success(&self) -> bool {
         (200..300).contains(&self.status)
     }
 
     /// Whether the resource was created, or already existed (409).
-    pub fn is_created_or_exists(&self) -> bool {
+    pub(crate) fn is_created_or_exists(&self) -> bool {
         self.is_success() || self.status == 409
     }
 
     /// One line for messages, such as `204` or `404 Topic … not found`.
-    pub fn summary(&self) -> String {
+    pub(crate) fn summary(&self) -> String {
         let reason = match serde_json::from_str::<ErrorBody>(&self.text) {
             Ok(body) => body.reason,
             Err(_) => self.text.clone(),
@@ -70,11 +70,11 @@ impl AdminResponse {
         format!("{} {excerpt}", self.status).trim_end().to_owned()
     }
 
-    pub fn require_success(&self, operation: &str) -> Result<(), BrokerError> {
+    pub(crate) fn require_success(&self, operation: &str) -> Result<(), BrokerError> {
         if self.is_success() { Ok(()) } else { Err(broker_error(operation, &self.summary())) }
     }
 
-    pub fn outcome(&self, operation: &str) -> AdminOutcome {
+    pub(crate) fn outcome(&self, operation: &str) -> AdminOutcome {
         AdminOutcome { text: format!("{operation}: {}", self.summary()), holds: self.is_success() }
     }
 }
@@ -86,7 +86,7 @@ struct ErrorBody {
 
 impl AdminClient {
     /// `base` is `http://127.0.0.1:PORT`, without a path.
-    pub fn new(base: &str) -> Result<Self, BrokerError> {
+    pub(crate) fn new(base: &str) -> Result<Self, BrokerError> {
         let operation = "create an admin client";
         let url = Url::parse(base).map_err(|error| broker_error(operation, &error))?;
         if url.cannot_be_a_base() {
@@ -132,7 +132,7 @@ impl AdminClient {
     }
 
     /// Sends a request, and repeats it while no available broker owns its topic.
-    pub async fn send(
+    pub(crate) async fn send(
         &self,
         method: Method,
         path: &[&str],
@@ -143,7 +143,7 @@ impl AdminClient {
     }
 
     /// Like [`Self::send`], for the API at another path.
-    pub async fn send_below(
+    pub(crate) async fn send_below(
         &self,
         api: &str,
         method: Method,
@@ -183,7 +183,7 @@ impl AdminClient {
         .map_err(|error| broker_error(&operation, &error))?
     }
 
-    pub async fn request(
+    pub(crate) async fn request(
         &self,
         method: Method,
         path: &[&str],
@@ -194,7 +194,7 @@ impl AdminClient {
 
     /// Creates a resource, unless it exists. A 5xx status is retried: deleting another namespace
     /// can close the connection over which the broker reads topic policies.
-    pub async fn create(
+    pub(crate) async fn create(
         &self,
         operation: &str,
         path: &[&str],
@@ -217,7 +217,7 @@ impl AdminClient {
     }
 
     /// Fetches and parses JSON. 404 gives `None`, and any other unsuccessful status is an error.
-    pub async fn get<T: DeserializeOwned>(
+    pub(crate) async fn get<T: DeserializeOwned>(
         &self,
         path: &[&str],
         query: &[(&str, &str)],

@@ -27,7 +27,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    pub async fn open(port: u16, timeout: Duration) -> Result<Self> {
+    pub(crate) async fn open(port: u16, timeout: Duration) -> Result<Self> {
         let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await?;
         stream.set_nodelay(true)?;
         let stream = BufReader::with_capacity(1 << 16, stream);
@@ -37,16 +37,16 @@ impl Connection {
         Ok(connection)
     }
 
-    pub async fn send_frame(&mut self, frame: &[u8]) -> Result<()> {
+    pub(crate) async fn send_frame(&mut self, frame: &[u8]) -> Result<()> {
         self.stream.write_all(frame).await
     }
 
-    pub async fn send(&mut self, kind: u64, fields: &[(u64, Value<'_>)]) -> Result<()> {
+    pub(crate) async fn send(&mut self, kind: u64, fields: &[(u64, Value<'_>)]) -> Result<()> {
         self.send_frame(&encode_command(kind, fields)).await
     }
 
     /// The next frame of this type.
-    pub async fn receive(&mut self, expected: u64) -> Result<Vec<u8>> {
+    pub(crate) async fn receive(&mut self, expected: u64) -> Result<Vec<u8>> {
         tokio::time::timeout(self.timeout, self.skip_to(expected)).await?
     }
 

@@ -77,7 +77,7 @@ pub(super) struct Process {
 ///
 /// `settings` are keys of `standalone.conf`, for example `subscriptionExpirationTimeMinutes`. As
 /// there, both the brokers and the bookies of a cluster get them.
-pub fn server_spec(
+pub(crate) fn server_spec(
     pin: &str,
     settings: &BTreeMap<String, String>,
     addresses: ServerAddresses,

@@ -123,7 +123,7 @@ fn chunk_from_protobuf(metadata: &[(u64, Value<'_>)]) -> Option<Chunk> {
 
 impl EntryMetadata {
     /// Parses the admin API's response headers. The error names the malformed header.
-    pub fn from_headers(headers: &HeaderMap) -> Result<Self, EntryError> {
+    pub(crate) fn from_headers(headers: &HeaderMap) -> Result<Self, EntryError> {
         let is_true = |name: &str| header(headers, name).is_some_and(|value| value == "true");
         let properties: BTreeMap<String, String> = match header(headers, PROPERTIES) {
             None => BTreeMap::new(),
@@ -160,7 +160,7 @@ impl EntryMetadata {
 
     /// From the `MessageMetadata` of an entry that a reader received, which is thus committed.
     /// `None` for a marker or an encrypted entry.
-    pub fn from_protobuf(metadata: &[(u64, Value<'_>)]) -> Option<Self> {
+    pub(crate) fn from_protobuf(metadata: &[(u64, Value<'_>)]) -> Option<Self> {
         let unsupported = [FIELD_ENCRYPTION_KEYS, FIELD_MARKER_TYPE];
         if metadata.iter().any(|(field, _)| unsupported.contains(field)) {
             return None;
@@ -180,7 +180,7 @@ impl EntryMetadata {
     }
 
     /// Whether it is still unknown if consumers will receive the entry's messages.
-    pub fn is_undecided(&self) -> bool {
+    pub(crate) fn is_undecided(&self) -> bool {
         self.transaction == TransactionState::Undecided && !self.is_marker
     }
 }

@@ -29,7 +29,7 @@ use async_trait::async_trait;
 use reqwest::Method;
 
 use self::admin::{AdminClient, AdminResponse, broker_error};
-pub use self::container::server_spec;
+pub(crate) use self::container::server_spec;
 use self::topic::Topic;
 use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, StoredMessage, UnitNames};
 use crate::evidence::cursor::Cursor;
@@ -51,13 +51,13 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(8);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Provisions, reads and administers a standalone Pulsar or a cluster.
-pub struct PulsarObserver {
+pub(crate) struct PulsarObserver {
     admin: AdminClient,
 }
 
 impl PulsarObserver {
     /// `admin_base` is `http://127.0.0.1:PORT` of the admin API.
-    pub fn new(admin_base: &str) -> Result<Self, BrokerError> {
+    pub(crate) fn new(admin_base: &str) -> Result<Self, BrokerError> {
         Ok(Self { admin: AdminClient::new(admin_base)? })
     }
 

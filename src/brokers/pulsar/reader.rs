@@ -41,7 +41,7 @@ pub(super) struct Reader {
 
 impl Reader {
     /// Subscribes at or just before `first`.
-    pub async fn open(admin: &AdminClient, partition: &str, first: EntryId) -> Result<Self> {
+    pub(crate) async fn open(admin: &AdminClient, partition: &str, first: EntryId) -> Result<Self> {
         static READERS: AtomicU64 = AtomicU64::new(0);
         let topic = format!("persistent://{partition}");
         let port = match (&admin.external_cluster, &admin.directory) {
@@ -95,7 +95,7 @@ impl Reader {
     }
 
     /// The next entry. It has no content if it must be fetched through the admin API.
-    pub async fn next_entry(&mut self) -> Result<(EntryId, Option<EntryContent>)> {
+    pub(crate) async fn next_entry(&mut self) -> Result<(EntryId, Option<EntryContent>)> {
         if self.unsent_permits >= PERMITS / 2 {
             let permits = Number(std::mem::take(&mut self.unsent_permits));
             self.connection.send(FLOW, &[(1, ID), (2, permits)]).await?;
@@ -106,7 +106,7 @@ impl Reader {
         Ok((id, content))
     }
 
-    pub async fn close(mut self) -> Result<()> {
+    pub(crate) async fn close(mut self) -> Result<()> {
         self.connection.send(CLOSE_CONSUMER, &[(1, ID), (2, ID)]).await?;
         self.connection.receive(SUCCESS).await.map(drop)
     }

@@ -56,13 +56,13 @@ pub(super) struct SubscriptionStats {
 }
 
 impl TopicStats {
-    pub fn without_readers(mut self) -> Self {
+    pub(crate) fn without_readers(mut self) -> Self {
         self.subscriptions.retain(|name, _| !name.starts_with(reader::SUBSCRIPTION_PREFIX));
         self
     }
 
     /// The topic-level counter would include deliveries to the runner's readers.
-    pub fn messages_out(&self) -> u64 {
+    pub(crate) fn messages_out(&self) -> u64 {
         self.subscriptions.values().map(|subscription| subscription.msg_out_counter).sum()
     }
 }
@@ -89,7 +89,7 @@ impl ParseError {
 
 impl InternalStats {
     /// Every entry that the topic still holds, in log order.
-    pub fn entry_ids(&self) -> Result<Vec<EntryId>, ParseError> {
+    pub(crate) fn entry_ids(&self) -> Result<Vec<EntryId>, ParseError> {
         let (last_ledger, last_entry) = parse_position(&self.last_confirmed_entry)?;
         let mut entries = Vec::new();
         for ledger in &self.ledgers {

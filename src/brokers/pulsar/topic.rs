@@ -23,29 +23,29 @@ pub(super) struct Topic<'a> {
 }
 
 impl<'a> Topic<'a> {
-    pub fn new(admin: &'a AdminClient, name: &'a str) -> Self {
+    pub(crate) fn new(admin: &'a AdminClient, name: &'a str) -> Self {
         Self { admin, name }
     }
 
     /// The segments of `persistent/public/u-1/orders/…`.
-    pub fn path<'b>(&'b self, suffix: &[&'b str]) -> Vec<&'b str> {
+    pub(crate) fn path<'b>(&'b self, suffix: &[&'b str]) -> Vec<&'b str> {
         topic_path(self.name, suffix)
     }
 
-    pub async fn exists(&self) -> Result<bool, BrokerError> {
+    pub(crate) async fn exists(&self) -> Result<bool, BrokerError> {
         let stats = self.partition_stats(self.name).await?;
         Ok(self.partition_count().await? > 0 || stats.is_some())
     }
 
     /// 0 for a non-partitioned or absent topic. For an absent one, 4.0 returns 0 and 4.2 a 404.
-    pub async fn partition_count(&self) -> Result<u32, BrokerError> {
+    pub(crate) async fn partition_count(&self) -> Result<u32, BrokerError> {
         let metadata: Option<PartitionedTopicMetadata> =
             self.admin.get(&self.path(&["partitions"]), &[]).await?;
         Ok(metadata.map_or(0, |metadata| metadata.partitions))
     }
 
     /// Never empty.
-    pub async fn partition_names(&self) -> Result<Vec<String>, BrokerError> {
+    pub(crate) async fn partition_names(&self) -> Result<Vec<String>, BrokerError> {
         Ok(match self.partition_count().await? {
             0 => vec![self.name.to_owned()],
             count => (0..count).map(|index| format!("{}-partition-{index}", self.name)).collect(),
@@ -53,7 +53,7 @@ impl<'a> Topic<'a> {
     }
 
     /// The statistics of each partition. Empty if the topic is absent.
-    pub async fn stats(&self) -> Result<Vec<TopicStats>, BrokerError> {
+    pub(crate) async fn stats(&self) -> Result<Vec<TopicStats>, BrokerError> {
         // As in `internal_stats`, this saves the request for the partitions.
         let was_unpartitioned = self.admin.unpartitioned_topics.lock().await.contains(self.name);
         if was_unpartitioned && let Ok(Some(stats)) = self.partition_stats(self.name).await {
@@ -79,7 +79,7 @@ impl<'a> Topic<'a> {
     }
 
     /// The name of each partition, with its ledgers and cursors. Empty if the topic is absent.
-    pub async fn internal_stats(&self) -> Result<Vec<(String, InternalStats)>, BrokerError> {
+    pub(crate) async fn internal_stats(&self) -> Result<Vec<(String, InternalStats)>, BrokerError> {
         // This is polled, and asking for the partitions would double the requests.
         let unpartitioned = &self.admin.unpartitioned_topics;
         let was_unpartitioned = unpartitioned.lock().await.remove(self.name);
@@ -115,7 +115,7 @@ impl<'a> Topic<'a> {
 
     /// Fetches one entry, and retries until the deadline: right after a crash, the server's storage
     /// may never respond to a first read.
-    pub async fn fetch_entry(
+    pub(crate) async fn fetch_entry(
         &self,
         partition: &str,
         id: EntryId,

@@ -40,7 +40,7 @@ struct Subject {
 }
 
 impl Copies {
-    pub fn of(stack: &Stack, images: &Images, originals: String) -> Self {
+    pub(crate) fn of(stack: &Stack, images: &Images, originals: String) -> Self {
         let mut mounts_by_service = BTreeMap::new();
         let mut writable = BTreeSet::new();
         let old = stack.old.as_ref().map(|old| (&old.project, &old.service));
@@ -64,7 +64,7 @@ impl Copies {
     }
 
     /// Makes the files of the owner's containers equal to the user's at the time of the upload.
-    pub async fn restore(&self, owner: &Owner, anchor: &Anchor) -> Result<(), EnvError> {
+    pub(crate) async fn restore(&self, owner: &Owner, anchor: &Anchor) -> Result<(), EnvError> {
         let upload = || async { self.upload(owner.docker(), anchor).await.map_err(copy_error) };
         self.uploaded.get_or_init(upload).await.clone()?;
         for path in &self.writable {
@@ -76,7 +76,7 @@ impl Copies {
     }
 
     /// `volume` is the engine's own path of the volume.
-    pub fn mounts(&self, service: &Service, owner: &Owner, volume: &Path) -> Vec<Mount> {
+    pub(crate) fn mounts(&self, service: &Service, owner: &Owner, volume: &Path) -> Vec<Mount> {
         let mut mounts = Vec::new();
         for PlannedMount { source, target, is_read_only } in &self.mounts_by_service[&service.name]
         {

@@ -42,7 +42,7 @@ pub(crate) struct Anchor {
 }
 
 impl InternalNetwork {
-    pub async fn create(&self) -> io::Result<()> {
+    pub(crate) async fn create(&self) -> io::Result<()> {
         let request = NetworkCreateRequest {
             name: self.anchors.name.clone(),
             internal: Some(true),
@@ -54,7 +54,7 @@ impl InternalNetwork {
     }
 
     /// `extra_hosts` has entries `NAME:ADDRESS` for the `/etc/hosts` of its containers.
-    pub async fn start_anchor(
+    pub(crate) async fn start_anchor(
         &self,
         relays: &Relays,
         host_names: &BTreeSet<String>,
@@ -101,7 +101,7 @@ impl InternalNetwork {
     }
 
     /// Removes whatever exists of it, with its containers and volumes.
-    pub async fn remove(self) {
+    pub(crate) async fn remove(self) {
         self.unit.remove_objects().await;
         self.anchors.remove_objects().await;
         self.anchors.engine.remove_unused_network(&self.anchors.name).await;

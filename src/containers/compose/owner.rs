@@ -28,7 +28,7 @@ pub(super) struct Owner {
 
 impl Owner {
     /// `run_labels` let the clean-up find its objects if the runner is killed.
-    pub fn new(engine: &DockerEngine, run_labels: &BTreeMap<String, String>) -> Self {
+    pub(crate) fn new(engine: &DockerEngine, run_labels: &BTreeMap<String, String>) -> Self {
         static COUNT: AtomicUsize = AtomicUsize::new(0);
         let run = run_labels.get(LABEL_RUN).cloned().unwrap_or_default();
         let name = format!("ackproof-{run}-compose{}", COUNT.fetch_add(1, Ordering::Relaxed));
@@ -37,16 +37,16 @@ impl Owner {
         Self { engine: engine.clone(), name, labels }
     }
 
-    pub fn docker(&self) -> &Docker {
+    pub(crate) fn docker(&self) -> &Docker {
         self.engine.docker()
     }
 
-    pub fn volume_name(&self, suffix: &str) -> String {
+    pub(crate) fn volume_name(&self, suffix: &str) -> String {
         format!("{}-{suffix}", self.name)
     }
 
     /// The engine creates the volume with its first container, from that image's files at `target`.
-    pub fn volume(&self, suffix: &str, target: &str) -> Mount {
+    pub(crate) fn volume(&self, suffix: &str, target: &str) -> Mount {
         let labels = Some(self.labels.clone());
         Mount {
             typ: Some(MountType::VOLUME),
@@ -58,7 +58,7 @@ impl Owner {
     }
 
     /// Returns whether none of its containers and volumes is left.
-    pub async fn remove_objects(&self) -> bool {
+    pub(crate) async fn remove_objects(&self) -> bool {
         let deadline = Instant::now() + REMOVAL_TIMEOUT;
         // A removal fails while the engine itself is removing the container of an exited service.
         let removed = wait::until("their removal", deadline, POLL_INTERVAL, || async {

@@ -52,7 +52,7 @@ pub(crate) async fn probe(engine: &DockerEngine) -> Result<(), EnvError> {
 }
 
 impl Relays {
-    pub async fn start(owner: Owner) -> Result<Self, EnvError> {
+    pub(crate) async fn start(owner: Owner) -> Result<Self, EnvError> {
         let failed = |error: io::Error| EnvError::new("cannot start a relay container", error);
         let image = import_image(owner.docker()).await.map_err(failed)?;
         let folder = temp_folder_of(&owner.labels.clone().into_iter().collect()).join(&owner.name);
@@ -70,7 +70,10 @@ impl Relays {
     }
 
     /// `body` has the labels and the network. Also returns the container's id.
-    pub async fn start_isolated(&self, body: ContainerCreateBody) -> io::Result<(String, Relay)> {
+    pub(crate) async fn start_isolated(
+        &self,
+        body: ContainerCreateBody,
+    ) -> io::Result<(String, Relay)> {
         let (listener, sockets) = match &self.rendezvous {
             Rendezvous::Hub(hub) => {
                 (hub.listen_in_folder(SOCKETS_FOLDER).await?, self.sockets_volume())
@@ -84,13 +87,13 @@ impl Relays {
     }
 
     /// Gives a container of any image the relay's executable.
-    pub fn executable_mount(&self) -> Mount {
+    pub(crate) fn executable_mount(&self) -> Mount {
         Mount { read_only: Some(true), ..self.owner.volume(EXECUTABLE_VOLUME, relay::FOLDER) }
     }
 
     /// The engine's own path of [`FILES_FOLDER`]. Before Docker 26, only a bind mount can select a
     /// part of a volume.
-    pub async fn files_on_engine(&self) -> io::Result<PathBuf> {
+    pub(crate) async fn files_on_engine(&self) -> io::Result<PathBuf> {
         let name = self.owner.volume_name(FILES_VOLUME);
         let volume = self.owner.docker().inspect_volume(&name).await.map_err(io::Error::other)?;
         Ok(volume.mountpoint.into())

@@ -60,7 +60,7 @@ pub(crate) struct Sandbox {
 }
 
 impl Layout {
-    pub fn of(stack: &Stack, broker: BrokerKind) -> Self {
+    pub(crate) fn of(stack: &Stack, broker: BrokerKind) -> Self {
         let with_names = |service: &Service| (service.name.clone(), stack.aliases_of(service));
         let clients = stack.started().filter(|service| stack.uses_proxies(service));
         let proxy_clients = BTreeSet::from_iter(clients.map(|service| service.name.clone()));

@@ -14,7 +14,7 @@ const POOLS_EXHAUSTED: [&str; 2] = ["non-overlapping IPv4 address pool", "fully 
 
 impl DockerEngine {
     /// Creates a labelled network for the containers of one cluster.
-    pub async fn create_network(
+    pub(crate) async fn create_network(
         &self,
         network: &str,
         labels: &BTreeMap<String, String>,

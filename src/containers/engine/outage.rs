@@ -18,32 +18,32 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 impl ServerContainer {
     /// Stops the server gracefully, with the stop signal of its image.
-    pub async fn stop(&self) -> Result<ContainerState, EnvError> {
+    pub(crate) async fn stop(&self) -> Result<ContainerState, EnvError> {
         let options = StopContainerOptionsBuilder::new().t(STOP_GRACE_S).build();
         let response = self.engine.docker.stop_container(self.id(), Some(options)).await;
         self.await_state("stopped", response, |state| !state.running).await
     }
 
     /// Sends SIGKILL.
-    pub async fn kill(&self) -> Result<ContainerState, EnvError> {
+    pub(crate) async fn kill(&self) -> Result<ContainerState, EnvError> {
         let options = KillContainerOptionsBuilder::new().signal("SIGKILL").build();
         let response = self.engine.docker.kill_container(self.id(), Some(options)).await;
         self.await_state("killed", response, |state| !state.running).await
     }
 
     /// Freezes all of the container's processes. Its connections stay open.
-    pub async fn pause(&self) -> Result<ContainerState, EnvError> {
+    pub(crate) async fn pause(&self) -> Result<ContainerState, EnvError> {
         let response = self.engine.docker.pause_container(self.id()).await;
         self.await_state("paused", response, |state| state.paused).await
     }
 
-    pub async fn unpause(&self) -> Result<ContainerState, EnvError> {
+    pub(crate) async fn unpause(&self) -> Result<ContainerState, EnvError> {
         let response = self.engine.docker.unpause_container(self.id()).await;
         self.await_state("unpaused", response, |state| state.running && !state.paused).await
     }
 
     /// Starts a stopped container again. This fails if another program has taken one of its ports.
-    pub async fn start(&self) -> Result<ContainerState, EnvError> {
+    pub(crate) async fn start(&self) -> Result<ContainerState, EnvError> {
         let response = self.engine.docker.start_container(self.id(), None).await;
         self.await_state("started", response, |state| state.running).await
     }

@@ -16,7 +16,7 @@ use crate::env::settings::ServerSettings;
 impl ServerContainer {
     /// Starts the replacement of this container, which must have stopped. The new server may exit
     /// at once, so the caller has to wait for its readiness.
-    pub async fn start_replacement(
+    pub(crate) async fn start_replacement(
         &self,
         spec: &ServerSpec,
         image: &str,

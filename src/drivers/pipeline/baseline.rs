@@ -89,7 +89,7 @@ impl ComparedRun {
 /// The report given to `--baseline`. It is read while the command line is parsed, because the new
 /// run may overwrite it.
 #[derive(Debug, Clone)]
-pub struct BaselineReport(pub(crate) Box<ComparedRun>);
+pub(crate) struct BaselineReport(pub(crate) Box<ComparedRun>);
 
 impl FromStr for BaselineReport {
     type Err = String;
@@ -116,7 +116,7 @@ fn last_result(path: &Path) -> PathBuf {
 
 impl BaselineReport {
     /// Fails unless the plan has the baseline's profile and seed, and one of its scenarios.
-    pub fn check_comparable(&self, plan: &Plan) -> Result<(), String> {
+    pub(crate) fn check_comparable(&self, plan: &Plan) -> Result<(), String> {
         let baseline = &self.0;
         let planned = [
             (Aspect::Suites, plan.suite_hash.clone()),

@@ -37,7 +37,10 @@ struct State {
 }
 
 /// The callback that decides, after each unit, whether to start more units.
-pub fn after_unit(first_failure: &Arc<FirstFailure>, on_failure: OnFailure) -> UnitEndedHook {
+pub(crate) fn after_unit(
+    first_failure: &Arc<FirstFailure>,
+    on_failure: OnFailure,
+) -> UnitEndedHook {
     let first_failure = Arc::clone(first_failure);
     match on_failure {
         OnFailure::GoOn => Box::new(|_| NextAction::Continue),

@@ -17,7 +17,7 @@ static INTERRUPTED: OnceLock<watch::Sender<bool>> = OnceLock::new();
 static REACTION: Mutex<&str> = Mutex::new("");
 
 /// Becomes true at the first signal. Each signal prints `reaction` to standard error.
-pub fn on_signal(reaction: &'static str) -> watch::Receiver<bool> {
+pub(crate) fn on_signal(reaction: &'static str) -> watch::Receiver<bool> {
     *REACTION.lock() = reaction;
     let sender = INTERRUPTED.get_or_init(|| {
         tokio::spawn(listen());
@@ -70,7 +70,7 @@ pub(super) fn with_time_limit(
 }
 
 /// Runs `work`, or drops it at the first signal and removes the containers that it started.
-pub async fn unless_interrupted<T>(work: impl Future<Output = T>) -> Option<T> {
+pub(crate) async fn unless_interrupted<T>(work: impl Future<Output = T>) -> Option<T> {
     let mut signal = on_signal("cleaning up");
     tokio::select! {
         result = work => return Some(result),

@@ -7,15 +7,15 @@ use crate::containers::image::ImageChoice;
 use crate::env::run_lock::Keep;
 
 #[derive(Debug, Clone)]
-pub struct RunOptions {
-    pub out: PathBuf,
-    pub images: ImageChoice,
-    pub keep: Keep,
-    pub jobs: Option<usize>,
-    pub on_failure: OnFailure,
+pub(crate) struct RunOptions {
+    pub(crate) out: PathBuf,
+    pub(crate) images: ImageChoice,
+    pub(crate) keep: Keep,
+    pub(crate) jobs: Option<usize>,
+    pub(crate) on_failure: OnFailure,
     /// Whether a known deviation counts as a failure.
     pub known: KnownDeviations,
-    pub progress: ProgressOutput,
+    pub(crate) progress: ProgressOutput,
     /// `--locked`: the `pins.lock` that images and workers must match.
     pub lock: Option<PathBuf>,
     /// `--baseline`: the earlier run to compare with.
@@ -41,7 +41,7 @@ impl RunOptions {
 
 /// What a run does after a cell has failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OnFailure {
+pub(crate) enum OnFailure {
     /// Runs the remaining units.
     GoOn,
     /// `--fail-fast`: starts no other unit. Running units finish, except in a run with stages.
@@ -49,14 +49,14 @@ pub enum OnFailure {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ProgressOutput {
+pub(crate) enum ProgressOutput {
     Everything,
     /// `--quiet`.
     Nothing,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum KnownDeviations {
+pub(crate) enum KnownDeviations {
     Tolerated,
     /// `--strict`.
     Failure,

@@ -31,7 +31,7 @@ pub(crate) fn planned_histories(dir: &Path, plan: &Plan) -> HistoryFiles {
 }
 
 /// Redacts a value, writes it atomically as JSON and returns the file's SHA-256.
-pub fn write<T: Serialize + DeserializeOwned>(
+pub(crate) fn write<T: Serialize + DeserializeOwned>(
     dir: &Path,
     name: &str,
     value: &T,
@@ -136,14 +136,14 @@ pub(crate) fn refuse_conformance_report(dir: &Path) -> Result<(), EvidenceError>
 
 /// An output directory that is locked until this value is dropped.
 #[derive(Debug)]
-pub struct OutputDirectory {
+pub(crate) struct OutputDirectory {
     pub path: PathBuf,
     _lock: DirectoryLock,
 }
 
 /// Creates and locks the output directory, and leaves the files of an earlier run in place. Fails
 /// if the directory is in use, has a conformance report, or has other files and no run.
-pub fn claim(dir: &Path) -> Result<OutputDirectory, EvidenceError> {
+pub(crate) fn claim(dir: &Path) -> Result<OutputDirectory, EvidenceError> {
     if dir.exists() && !dir.is_dir() {
         return Err(evidence_error(dir, "it is a file; specify a directory"));
     }
@@ -173,7 +173,7 @@ pub(crate) fn lock(dir: PathBuf) -> Result<OutputDirectory, EvidenceError> {
 
 impl OutputDirectory {
     /// Removes the files of an earlier run, and no others.
-    pub fn clear(&self) -> Result<(), EvidenceError> {
+    pub(crate) fn clear(&self) -> Result<(), EvidenceError> {
         let files = output_files::all(&self.path);
         output_files::remove(&self.path, &files).map_err(|e| evidence_error(&self.path, e))
     }

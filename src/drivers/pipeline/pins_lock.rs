@@ -24,7 +24,7 @@ use crate::workers::resolve::resolve_client_version;
 
 /// The format version. Any other is rejected.
 const VERSION: u32 = 1;
-pub const FILE_NAME: &str = "pins.lock";
+pub(crate) const FILE_NAME: &str = "pins.lock";
 const BUILT_IN: &str = "suites/pins.lock";
 
 /// Tells the user how to replace a missing or outdated file.
@@ -75,7 +75,7 @@ impl Lock {
     }
 
     /// Writes these entries to the file, and keeps the entries of other pins.
-    pub fn merge_into(self, path: &Path) -> Result<(), String> {
+    pub(crate) fn merge_into(self, path: &Path) -> Result<(), String> {
         let mut merged = if path.exists() { Self::read(path)? } else { Self::default() };
         merged.version = VERSION;
         merged.servers.extend(self.servers);
@@ -88,7 +88,7 @@ impl Lock {
     }
 
     /// A message for each entry of `actual` that this lock lacks or has with another value.
-    pub fn differences(&self, actual: &Self) -> Vec<String> {
+    pub(crate) fn differences(&self, actual: &Self) -> Vec<String> {
         let servers = actual.servers.iter().filter_map(|(pin, hash)| match self.servers.get(pin) {
             Some(locked) if locked == hash => None,
             Some(locked) => Some(format!("{pin}: expected sha256 {locked}, found {hash}")),
@@ -117,7 +117,7 @@ fn worker_difference(locked: &WorkerLock, actual: &WorkerLock) -> String {
 }
 
 /// The lock file of these suites: next to the first `pins.yaml` at or above one of the paths.
-pub fn path_for(paths: &[PathBuf]) -> PathBuf {
+pub(crate) fn path_for(paths: &[PathBuf]) -> PathBuf {
     let mut ancestors = paths.iter().flat_map(|path| path.ancestors());
     let with_pins = ancestors.find(|dir| dir.join("pins.yaml").is_file());
     let first = with_pins.or(paths.first().map(PathBuf::as_path));
@@ -126,7 +126,7 @@ pub fn path_for(paths: &[PathBuf]) -> PathBuf {
 }
 
 /// Hashes the images and workers that a plan would use on this machine.
-pub async fn inspect(
+pub(crate) async fn inspect(
     engine: &DockerEngine,
     runnable: &RunnablePlan,
     choice: ImageChoice,
@@ -178,7 +178,7 @@ fn distinct_servers(plan: &Plan) -> BTreeSet<ServerKey> {
 }
 
 /// `--locked`: fails unless the plan's images and workers match the lock file at `path`.
-pub async fn verify(
+pub(crate) async fn verify(
     engine: &DockerEngine,
     runnable: &RunnablePlan,
     choice: ImageChoice,

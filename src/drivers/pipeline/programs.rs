@@ -28,7 +28,7 @@ pub(crate) enum ProgramError {
 }
 
 /// Checks every `program` of a plan. The error names the worker and the first missing file or name.
-pub fn check_plan(plan: &Plan) -> Result<(), String> {
+pub(crate) fn check_plan(plan: &Plan) -> Result<(), String> {
     let mut checked: Vec<&ProgramSpec> = Vec::new();
     for (name, worker) in plan.units.iter().flat_map(|unit| &unit.workers) {
         // Most units have the same program.
@@ -81,7 +81,7 @@ pub(crate) fn check(
 }
 
 /// Checks one command, and then the schema file. Either can be empty.
-pub fn check_command_and_schema(
+pub(crate) fn check_command_and_schema(
     command: &[String],
     schema: &str,
     effects: &BTreeMap<String, String>,

@@ -20,7 +20,7 @@ use crate::verdict::{Host, RunRecord};
 use crate::wait::millis;
 
 /// The record of a run that starts now.
-pub fn start(lock: &RunLock, command: Vec<String>, known: KnownDeviations) -> RunRecord {
+pub(crate) fn start(lock: &RunLock, command: Vec<String>, known: KnownDeviations) -> RunRecord {
     RunRecord {
         version: RUN_VERSION,
         id: lock.id().to_owned(),
@@ -40,7 +40,7 @@ pub fn start(lock: &RunLock, command: Vec<String>, known: KnownDeviations) -> Ru
 }
 
 /// Describes this machine and its container engine.
-pub fn host(engine: Option<&DockerEngine>) -> Host {
+pub(crate) fn host(engine: Option<&DockerEngine>) -> Host {
     let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
     let memory_kib: u64 = read("/proc/meminfo")
         .lines()
@@ -60,7 +60,7 @@ pub fn host(engine: Option<&DockerEngine>) -> Host {
 }
 
 /// The number of cores that this process may use, or 1 if that is unknown.
-pub fn cpu_count() -> usize {
+pub(crate) fn cpu_count() -> usize {
     crate::env::health::cpu_count()
 }
 

@@ -20,7 +20,7 @@ use crate::verdict::{self, CellReport, RunEvidence, RunRecord, races};
 const BURSTS_AFTER_FAILURE: u32 = 4;
 
 /// Extends a run when all units of its initial plan have ended.
-pub struct SecondStage {
+pub(crate) struct SecondStage {
     /// Replaces `plan.json` with the extended plan, and returns the new units.
     pub next: NextStageHook,
     /// The hash of the extended plan, once `next` has written it.

@@ -12,7 +12,7 @@ pub(crate) mod secrets;
 pub(crate) mod selection;
 pub(crate) mod server_config;
 mod unused_pins;
-pub mod worker_dirs;
+pub(crate) mod worker_dirs;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -34,7 +34,7 @@ const DEFAULT_PROFILE: &str = "quick";
 
 /// A plan and the manifests of its workers.
 #[derive(Debug)]
-pub struct RunnablePlan {
+pub(crate) struct RunnablePlan {
     pub plan: Plan,
     /// Each manifest with its worker's directory.
     pub manifests: Vec<(WorkerManifest, PathBuf)>,
@@ -51,7 +51,7 @@ impl RunnablePlan {
 
 /// Loads suites, and supplies what the pure loader cannot know: the default pins, the workers'
 /// client libraries, and today's date for expiry dates.
-pub fn load<P: AsRef<Path>>(paths: &[P], workers: &Path) -> LoadedFiles {
+pub(crate) fn load<P: AsRef<Path>>(paths: &[P], workers: &Path) -> LoadedFiles {
     let (loaded, notes) = suite::load_with_notes(paths);
     for note in notes {
         stderr::message(&note);
@@ -124,7 +124,7 @@ fn add_libraries<P: AsRef<Path>>(libraries: &mut ClientLibraries, paths: &[P], w
 }
 
 /// Loads the files, then does the same as [`plan_loaded`].
-pub fn plan_files(
+pub(crate) fn plan_files(
     paths: &[PathBuf],
     workers: &Path,
     request: Request,
@@ -142,7 +142,7 @@ pub(super) fn plan_texts(
 }
 
 /// Validates and plans the files. Fails with all their problems, or else with the request's.
-pub fn plan_loaded(
+pub(crate) fn plan_loaded(
     loaded: &LoadedFiles,
     workers: &Path,
     request: Request,

@@ -16,7 +16,7 @@ use crate::suite::program::{ProgramSpec, SampleMessage, read_samples_file};
 use crate::suite::request::RequestLine;
 
 /// The environment variable that names a file of redaction patterns, one regex per line.
-pub const REDACTION_VARIABLE: &str = "ACKPROOF_HIDE";
+pub(crate) const REDACTION_VARIABLE: &str = "ACKPROOF_HIDE";
 
 /// Visits the command and the variables or options of each process.
 fn for_each_process(

@@ -14,13 +14,13 @@ use crate::suite::rule::Rule;
 use crate::suite::{Problem, read_text};
 
 /// The directory of the workers in an ackproof checkout.
-pub const WORKERS_DIR: &str = "fixtures/workers";
+pub(crate) const WORKERS_DIR: &str = "fixtures/workers";
 
 /// Each manifest with its worker's directory.
 pub(crate) type WorkerManifests = Vec<(WorkerManifest, PathBuf)>;
 
 /// [`WORKERS_DIR`] in the working directory, or else the directory of all built-in workers.
-pub fn all() -> PathBuf {
+pub(crate) fn all() -> PathBuf {
     checkout::find(PathBuf::from(WORKERS_DIR))
 }
 
@@ -63,7 +63,7 @@ pub(crate) fn to_argument(dir: &Path) -> String {
 }
 
 /// The first matching built-in worker, with its default client versions.
-pub fn find_built_in(
+pub(crate) fn find_built_in(
     matches: impl Fn(&WorkerManifest) -> bool,
 ) -> Option<(WorkerManifest, PathBuf)> {
     let workers = manifests(&all(), "--workers").unwrap_or_default();
@@ -71,7 +71,7 @@ pub fn find_built_in(
 }
 
 /// The `worker.yaml` in this directory, or else those in its subdirectories, sorted.
-pub fn manifest_paths(dir: &Path) -> Vec<PathBuf> {
+pub(crate) fn manifest_paths(dir: &Path) -> Vec<PathBuf> {
     let direct = dir.join("worker.yaml");
     if direct.is_file() {
         return vec![direct];

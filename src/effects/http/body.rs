@@ -27,7 +27,7 @@ pub(super) enum Body {
 
 impl Body {
     /// `None` if it has too many values.
-    pub fn of(request: &Request<Bytes>) -> Option<Self> {
+    pub(crate) fn of(request: &Request<Bytes>) -> Option<Self> {
         let headers = request.headers();
         let content_type = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
         let content_type = content_type.unwrap_or_default();
@@ -54,7 +54,7 @@ impl Body {
     }
 
     /// All fields. `conceal` gets each document that may not be shown.
-    pub fn document(&self, conceal: &mut dyn FnMut(&mut Value)) -> Value {
+    pub(crate) fn document(&self, conceal: &mut dyn FnMut(&mut Value)) -> Value {
         match self {
             Self::Readable(document) => document.clone(),
             Self::Concealed(document) => {

@@ -33,7 +33,7 @@ pub(crate) struct Call {
 
 impl Call {
     /// Reads the body. Returns `None` if the client did not send all of it.
-    pub async fn read(
+    pub(crate) async fn read(
         endpoint: Arc<Endpoint>,
         exchange: Exchange,
     ) -> Result<Option<Self>, EnvError> {
@@ -58,25 +58,25 @@ impl Call {
     }
 
     /// The workload events whose ids it contains.
-    pub fn events(&self) -> Vec<String> {
+    pub(crate) fn events(&self) -> Vec<String> {
         self.content.events.iter().cloned().collect()
     }
 
-    pub fn method(&self) -> &str {
+    pub(crate) fn method(&self) -> &str {
         self.request.method().as_str()
     }
 
-    pub fn is_write(&self) -> bool {
+    pub(crate) fn is_write(&self) -> bool {
         self.semantics != Semantics::Read
     }
 
     /// Names the call in a receipt. A path can hold a credential, so it is left out.
-    pub fn label(&self) -> String {
+    pub(crate) fn label(&self) -> String {
         format!("HTTP {} to {}", self.method(), self.endpoint.name())
     }
 
     /// The method and the path without values, as in `POST /orders/*`.
-    pub fn route(&self) -> String {
+    pub(crate) fn route(&self) -> String {
         let spec = &self.endpoint.spec;
         let mut declared = spec.writes.iter().chain(&spec.reads);
         match declared.find(|route| is_on_route(&self.request, route)) {
@@ -87,16 +87,16 @@ impl Call {
         }
     }
 
-    pub fn has_idempotency_key(&self) -> bool {
+    pub(crate) fn has_idempotency_key(&self) -> bool {
         self.content.idempotency_key.is_some()
     }
 
-    pub fn body_bytes(&self) -> u64 {
+    pub(crate) fn body_bytes(&self) -> u64 {
         self.request.body().len() as u64
     }
 
     /// Handles the request as the API would, but does not send the response yet.
-    pub async fn apply(&self) -> Result<FullResponse, EnvError> {
+    pub(crate) async fn apply(&self) -> Result<FullResponse, EnvError> {
         let Handled { response, is_effect, changes_body } = self.endpoint.apply(self).await?;
         if let Some(recorder) = &self.recorder {
             recorder.record(Event::HttpCall(HttpCall {
@@ -114,7 +114,7 @@ impl Call {
     }
 
     /// Handles the request without a fault.
-    pub async fn complete(self) -> Result<(), EnvError> {
+    pub(crate) async fn complete(self) -> Result<(), EnvError> {
         let response = self.apply().await?;
         // The client may have been killed meanwhile.
         let _ = self.responder.send(response);
@@ -122,12 +122,12 @@ impl Call {
     }
 
     /// Responds with an error. Returns whether the client was still waiting.
-    pub fn reject(self, status: u16) -> bool {
+    pub(crate) fn reject(self, status: u16) -> bool {
         self.responder.send(error_response(status)).is_ok()
     }
 
     /// Closes the connection without a response. Returns whether the client was still waiting.
-    pub fn disconnect(self) -> bool {
+    pub(crate) fn disconnect(self) -> bool {
         !self.responder.is_closed()
     }
 
@@ -136,7 +136,7 @@ impl Call {
         (self.responder, _) = oneshot::channel();
     }
 
-    pub async fn wait_until_abandoned(&mut self) {
+    pub(crate) async fn wait_until_abandoned(&mut self) {
         self.responder.closed().await;
     }
 }

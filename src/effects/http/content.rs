@@ -41,7 +41,7 @@ pub(super) struct Content {
 
 impl Content {
     /// `None` if its rows would have more than [`MAX_VALUES`] values.
-    pub fn of(request: &Request<Bytes>, endpoint: &Endpoint) -> Option<Self> {
+    pub(crate) fn of(request: &Request<Bytes>, endpoint: &Endpoint) -> Option<Self> {
         let url = request.uri().to_string();
         let (base_url, query_text) = url.split_once('?').unwrap_or((url.as_str(), ""));
         let query = Query::parse(query_text);

@@ -99,7 +99,7 @@ struct State {
 
 impl Endpoint {
     /// `address` is that of the listener that is passed to [`serve`].
-    pub fn new(mut spec: EndpointSpec, check: StateSpec, address: SocketAddr) -> Self {
+    pub(crate) fn new(mut spec: EndpointSpec, check: StateSpec, address: SocketAddr) -> Self {
         let own_placeholder = url_placeholder(&spec.name);
         for body in spec.responses.iter_mut().filter_map(|response| response.body.as_mut()) {
             *body = body.replace(&own_placeholder, &url_of(address));
@@ -113,24 +113,24 @@ impl Endpoint {
         Self { spec, address, check, ignored_parameters, id_prefix, state: Mutex::default() }
     }
 
-    pub fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         &self.spec.name
     }
 
-    pub fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         url_of(self.address)
     }
 
     /// The status that every request gets, if an outage is active.
-    pub fn outage_status(&self) -> Option<u16> {
+    pub(crate) fn outage_status(&self) -> Option<u16> {
         self.state.lock().outages.last().copied()
     }
 
-    pub fn begin_outage(&self, status: u16) {
+    pub(crate) fn begin_outage(&self, status: u16) {
         self.state.lock().outages.push(status);
     }
 
-    pub fn end_outage(&self, status: u16) {
+    pub(crate) fn end_outage(&self, status: u16) {
         let mut state = self.state.lock();
         if let Some(index) = state.outages.iter().position(|active| *active == status) {
             state.outages.remove(index);
@@ -282,7 +282,7 @@ impl Endpoint {
 
     /// `None` if the service only reads from this endpoint. One that was never called has an empty
     /// table, which the `state` check does not accept as a reference.
-    pub fn table(&self, with_rows: bool) -> Option<Table> {
+    pub(crate) fn table(&self, with_rows: bool) -> Option<Table> {
         let state = self.state.lock();
         if state.has_reads && !state.has_writes {
             return None;

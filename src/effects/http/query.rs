@@ -58,7 +58,7 @@ pub(super) struct Query<'a> {
 }
 
 impl<'a> Query<'a> {
-    pub fn parse(text: &'a str) -> Self {
+    pub(crate) fn parse(text: &'a str) -> Self {
         let mut parameters = Vec::new();
         for pair in text.split('&').filter(|pair| !pair.is_empty()) {
             let (name, _) = parse_pair(pair).unwrap_or_default();
@@ -70,13 +70,13 @@ impl<'a> Query<'a> {
     }
 
     /// The text of the parameters whose names are selected.
-    pub fn text_of(&self, is_selected: impl Fn(&str) -> bool) -> String {
+    pub(crate) fn text_of(&self, is_selected: impl Fn(&str) -> bool) -> String {
         let selected = self.parameters.iter().filter(|(name, _)| is_selected(name));
         selected.map(|(_, pair)| *pair).collect::<Vec<&str>>().join("&")
     }
 
     /// The parameters that have names.
-    pub fn fields(&self) -> Map<String, Value> {
+    pub(crate) fn fields(&self) -> Map<String, Value> {
         parse_form(&self.text_of(|name| !name.is_empty())).unwrap_or_default()
     }
 }

@@ -27,7 +27,7 @@ const SERVICE_DUMP: &str = "/var/lib/postgresql/tooldata/services.sql";
 
 /// The command to run in the server's container. It prints the roles and the shared database as
 /// plain SQL, and leaves the other databases in a file for [`restore_services_command`].
-pub fn dump_command() -> Vec<String> {
+pub(crate) fn dump_command() -> Vec<String> {
     let others = format!(
         "SELECT datname FROM pg_database WHERE NOT datistemplate \
          AND datname NOT IN ('postgres', '{DATABASE}')"
@@ -55,7 +55,7 @@ pub(crate) fn restore_services_command() -> Vec<String> {
 
 impl EffectsDatabase {
     /// Locks all workers out until [`Self::restore_dump`], so that the dump cannot miss a row.
-    pub async fn disconnect_workers(&self) -> Result<(), EnvError> {
+    pub(crate) async fn disconnect_workers(&self) -> Result<(), EnvError> {
         let message = "cannot disconnect workers from the database";
         // The limit is committed first, so that no worker can reconnect.
         self.execute(format!("ALTER DATABASE {DATABASE} CONNECTION LIMIT 0"), message).await?;
@@ -65,7 +65,7 @@ impl EffectsDatabase {
     }
 
     /// Restores a dump in one transaction, and lets workers connect again.
-    pub async fn restore_dump(&self, dump: &str) -> Result<(), EnvError> {
+    pub(crate) async fn restore_dump(&self, dump: &str) -> Result<(), EnvError> {
         let error = |e| EnvError::new("cannot restore the database", e);
         let allow_connections = format!("ALTER DATABASE {DATABASE} CONNECTION LIMIT -1;");
         let sql = [restorable_sql(dump), SHIFT_TXIDS.to_owned(), allow_connections].concat();

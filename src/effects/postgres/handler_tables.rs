@@ -64,7 +64,7 @@ pub(crate) enum InboxFilter {
 
 impl UnitDatabase {
     /// All rows of the inbox and the other handler tables, as history records.
-    pub async fn handler_rows(&self) -> Result<Vec<Event>, EnvError> {
+    pub(crate) async fn handler_rows(&self) -> Result<Vec<Event>, EnvError> {
         let mut records = Vec::new();
         self.stream_handler_rows(InboxFilter::All, |record| records.push(record)).await?;
         Ok(records)

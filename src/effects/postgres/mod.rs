@@ -6,16 +6,16 @@
 pub(crate) mod audit;
 mod commits;
 pub(crate) mod databases;
-pub mod dump;
+pub(crate) mod dump;
 pub(crate) mod handler_tables;
 pub(crate) mod migrations;
-pub mod outbox;
+pub(crate) mod outbox;
 mod project;
 pub(crate) mod queries;
 pub(crate) mod replication;
 mod restore;
 mod seeds;
-pub mod services;
+pub(crate) mod services;
 pub(crate) mod snapshot;
 pub(crate) mod source;
 pub(crate) mod sql_script;
@@ -278,7 +278,7 @@ impl UnitDatabase {
 
     /// Measures the lookup of whether an event has been processed. Returns the number of pages that
     /// it reads, and the number of rows in the processing logs.
-    pub async fn measure_lookup(
+    pub(crate) async fn measure_lookup(
         &self,
         event: &str,
         destination: &str,
@@ -320,13 +320,13 @@ impl UnitDatabase {
     }
 
     /// Counts the distinct events that a redriver has recorded as republished.
-    pub async fn count_redriven_events(&self) -> Result<u64, EnvError> {
+    pub(crate) async fn count_redriven_events(&self) -> Result<u64, EnvError> {
         let sql = format!("SELECT count(DISTINCT event_id) FROM {}.redrive_progress", self.schema);
         self.fetch_count(sqlx::query(AssertSqlSafe(sql)), "count redriven dead letters").await
     }
 
     /// The unit's workers that wait for each other's locks, according to PostgreSQL.
-    pub async fn lock_waits(&self) -> Result<Vec<LockWait>, EnvError> {
+    pub(crate) async fn lock_waits(&self) -> Result<Vec<LockWait>, EnvError> {
         let sql = "SELECT w.application_name, b.application_name \
                    FROM pg_stat_activity w, unnest(pg_blocking_pids(w.pid)) AS p(pid) \
                    JOIN pg_stat_activity b ON b.pid = p.pid \
@@ -343,7 +343,7 @@ impl UnitDatabase {
     }
 
     /// Counts the backends that still serve the unit's workers.
-    pub async fn count_backends(&self) -> Result<u32, EnvError> {
+    pub(crate) async fn count_backends(&self) -> Result<u32, EnvError> {
         let sql = "SELECT count(*) FROM pg_stat_activity \
                    WHERE starts_with(application_name, $1) OR starts_with(usename::text, $1) \
                    OR datname = ANY($2) AND usename <> current_user AND client_port > 0";

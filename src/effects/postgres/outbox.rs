@@ -10,7 +10,7 @@ use crate::names::RowStatus;
 const OUTBOX_SQL: &str = include_str!("../../../fixtures/embedded/sql/outbox.sql");
 const TABLE_PREFIX: &str = "outbox_";
 
-pub fn outbox_table_name(application: &str) -> String {
+pub(crate) fn outbox_table_name(application: &str) -> String {
     format!("{TABLE_PREFIX}{application}")
 }
 
@@ -29,11 +29,11 @@ pub(super) async fn create_tables(
 
 impl UnitDatabase {
     /// Counts the orders that applications have committed for an event.
-    pub async fn count_orders(&self, event: &str) -> Result<u64, EnvError> {
+    pub(crate) async fn count_orders(&self, event: &str) -> Result<u64, EnvError> {
         self.count_rows(event, "orders", "true").await
     }
 
-    pub async fn count_published_rows(
+    pub(crate) async fn count_published_rows(
         &self,
         application: &str,
         event: &str,
@@ -43,7 +43,7 @@ impl UnitDatabase {
 
     /// Counts the rows that a relay still has to publish. Rows behind a dead row of the same
     /// aggregate are excluded, because they wait for an operator.
-    pub async fn count_pending_rows(&self, application: &str) -> Result<u64, EnvError> {
+    pub(crate) async fn count_pending_rows(&self, application: &str) -> Result<u64, EnvError> {
         let table = outbox_table_name(application);
         let condition = format!(
             "status IN ('PENDING', 'FAILED') AND NOT EXISTS (
@@ -65,7 +65,7 @@ impl UnitDatabase {
     }
 
     /// The changes to orders and outbox rows, in commit order. Fails on an unknown row status.
-    pub async fn outbox_changes(&self) -> Result<Vec<Event>, EnvError> {
+    pub(crate) async fn outbox_changes(&self) -> Result<Vec<Event>, EnvError> {
         let sql = format!(
             "SELECT relation, event_id, txid, lower(\"row\" ->> 'status') FROM {}.audit \
              WHERE destination = '' AND target IS NULL ORDER BY seq",

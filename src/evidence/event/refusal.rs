@@ -13,20 +13,20 @@ pub struct RefusedAddress {
     /// The name of the executable.
     pub program: String,
     /// Whether a process that had finished its start asked for it after the first event.
-    pub during_events: bool,
+    pub(crate) during_events: bool,
     /// Whether the user has declared it unimportant.
-    pub ignored: bool,
+    pub(crate) ignored: bool,
     /// The variables of the process whose value has the address.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub variables: Vec<UrlVariable>,
+    pub(crate) variables: Vec<UrlVariable>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct UrlVariable {
+pub(crate) struct UrlVariable {
     pub name: String,
     /// Such as `https` or `jdbc:postgresql`. Empty for a list of `HOST:PORT`.
-    pub scheme: String,
+    pub(crate) scheme: String,
 }
 
 impl RefusedAddress {

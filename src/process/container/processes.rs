@@ -190,17 +190,17 @@ impl Container {
         Registration(container)
     }
 
-    pub fn main_id(&self) -> u32 {
+    pub(crate) fn main_id(&self) -> u32 {
         (self.number << PID_BITS) | INIT_PID
     }
 
     /// The ids of its live processes, without the relay.
-    pub fn members(&self) -> Vec<u32> {
+    pub(crate) fn members(&self) -> Vec<u32> {
         self.pids().into_iter().map(|pid| id_beside(self.main_id(), pid)).collect()
     }
 
     /// Returns the number of processes that were signalled.
-    pub fn signal_all(&self, signal: i32) -> usize {
+    pub(crate) fn signal_all(&self, signal: i32) -> usize {
         let pids = self.pids();
         // The others die with pid 1. If they died first, it could react, and exit by itself.
         if signal == KILL {
@@ -215,7 +215,7 @@ impl Container {
 
     /// Only the engine can kill or stop pid 1, and it does so after this has returned. The exit
     /// status or the process's state is the receipt.
-    pub fn signal_main(&self, signal: i32) -> io::Result<()> {
+    pub(crate) fn signal_main(&self, signal: i32) -> io::Result<()> {
         if !self.folder(INIT_PID).exists() {
             return Err(rustix::io::Errno::SRCH.into());
         }
@@ -253,12 +253,12 @@ impl Container {
 }
 
 impl Member {
-    pub fn folder(&self) -> PathBuf {
+    pub(crate) fn folder(&self) -> PathBuf {
         self.container.folder(self.pid)
     }
 
     /// See [`Relay::open_files`]. Empty if it has exited.
-    pub fn open_files(&self) -> String {
+    pub(crate) fn open_files(&self) -> String {
         self.container.relay.open_files(self.pid).unwrap_or_default()
     }
 }

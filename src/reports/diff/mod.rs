@@ -8,8 +8,10 @@ mod render;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use budget::{Budget, Budgets};
-pub use read::{Cell, Report, Run};
+pub(crate) use budget::Budget;
+pub use budget::Budgets;
+pub(crate) use read::Run;
+pub use read::{Cell, Report};
 use serde::Serialize;
 
 use super::json::FindingPart;
@@ -18,7 +20,7 @@ use crate::names::{Cause, Outcome};
 use crate::plan::fingerprint::Fingerprints;
 
 /// Version of the JSON format.
-pub const DIFF_VERSION: u32 = 1;
+pub(crate) const DIFF_VERSION: u32 = 1;
 
 #[derive(Debug)]
 pub struct DiffOptions {
@@ -70,10 +72,10 @@ pub enum Verdict {
 /// A difference in an aspect that both runs should share.
 #[derive(Debug, Serialize)]
 pub struct RunDifference {
-    pub what: Aspect,
-    pub old: String,
+    pub(crate) what: Aspect,
+    pub(crate) old: String,
     pub new: String,
-    pub is_accepted: bool,
+    pub(crate) is_accepted: bool,
 }
 
 /// How a cell's outcome changed.
@@ -99,15 +101,15 @@ pub enum Transition {
 /// One cell in both runs.
 #[derive(Debug, Serialize)]
 pub struct CellChange {
-    pub transition: Transition,
+    pub(crate) transition: Transition,
     pub verdict: Verdict,
     pub property: String,
-    pub old: Option<CellResult>,
+    pub(crate) old: Option<CellResult>,
     pub new: Option<CellResult>,
     /// The checks that failed in the new run.
     pub violated: Vec<FindingPart>,
     /// The metrics that changed or are over budget.
-    pub numbers: Vec<MetricChange>,
+    pub(crate) numbers: Vec<MetricChange>,
 }
 
 /// A cell in one of the runs.
@@ -132,16 +134,16 @@ pub struct Pin {
 
 /// A metric in both runs, named as in `report.json`. A value is null if it was not observed.
 #[derive(Debug, Serialize)]
-pub struct MetricChange {
+pub(crate) struct MetricChange {
     pub name: String,
-    pub old: Option<u64>,
+    pub(crate) old: Option<u64>,
     pub new: Option<u64>,
     /// The budget that the metric exceeds, if any.
-    pub beyond: Option<String>,
+    pub(crate) beyond: Option<String>,
 }
 
 /// The values that must match for two runs to have executed the same scenarios.
-pub type RunBasis = [(Aspect, String); 3];
+pub(crate) type RunBasis = [(Aspect, String); 3];
 
 impl Run {
     fn basis(&self) -> RunBasis {
@@ -153,7 +155,7 @@ impl Run {
     }
 
     /// The differences from another run, which may be only planned.
-    pub fn differences_from(
+    pub(crate) fn differences_from(
         &self,
         new_basis: RunBasis,
         accepted: &BTreeSet<Aspect>,

@@ -120,18 +120,18 @@ impl FromStr for Report {
 
 impl Cell {
     /// The counts, then the durations, by name. A value is `None` if it was not observed.
-    pub fn metrics(&self) -> impl Iterator<Item = (&String, Option<u64>)> {
+    pub(crate) fn metrics(&self) -> impl Iterator<Item = (&String, Option<u64>)> {
         let counts = self.counts.iter().map(|(name, count)| (name, count.map(|count| count.value)));
         counts.chain(self.ages.iter().map(|(name, ms)| (name, *ms)))
     }
 
     /// `None` if the metric was not observed, or if this report does not have it.
-    pub fn metric(&self, name: &str) -> Option<u64> {
+    pub(crate) fn metric(&self, name: &str) -> Option<u64> {
         self.metrics().find(|(metric, _)| *metric == name)?.1
     }
 
     /// The part of the id that names a control or repetition, such as `~no-inbox` or `#2`, if any.
-    pub fn variant(&self) -> &str {
+    pub(crate) fn variant(&self) -> &str {
         variant_suffix(&self.id)
     }
 }

@@ -120,7 +120,7 @@ impl Diff {
 
 impl RunDifference {
     /// Describes the difference, and how to accept it.
-    pub fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let Self { what: aspect, old, new, is_accepted } = self;
         if *aspect == Aspect::Missing {
             return format!("incomplete comparison: the old run {old}, and the new run {new}");

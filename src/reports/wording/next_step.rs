@@ -59,7 +59,7 @@ fn next_step_for_setup(failure: SetupFailure) -> &'static str {
     }
 }
 
-pub fn next_step_for_cause(cause: Cause) -> &'static str {
+pub(crate) fn next_step_for_cause(cause: Cause) -> &'static str {
     match cause {
         Cause::WrongVersion => {
             "the running version differs from the pin; compare the pinned and attested versions, \

@@ -70,7 +70,7 @@ pub(super) struct LifeCycle<'a> {
 }
 
 impl LifeCycle<'_> {
-    pub async fn run(&self) {
+    pub(crate) async fn run(&self) {
         if let Err(error) = self.run_scenario().await {
             self.runtime.abort(error);
         }
@@ -156,7 +156,7 @@ impl LifeCycle<'_> {
 
     /// Brings the unit to rest and reads its final state. Each step runs even if an earlier one
     /// failed, and the verdict decides what a failed step means.
-    pub async fn settle(&self) {
+    pub(crate) async fn settle(&self) {
         let runtime = self.runtime;
         self.record_step(SettleStep::Heal, Ok(String::from("each fault records its own recovery")));
         self.record_step(SettleStep::Expected, self.wait_until_finished().await);

@@ -69,7 +69,7 @@ struct AckCall {
 
 impl UnitProgress {
     /// Notes a producer acknowledgment, with the message's position if the client reports it.
-    pub fn note_confirmed(&self, event: &str, position: Option<&Position>) {
+    pub(crate) fn note_confirmed(&self, event: &str, position: Option<&Position>) {
         let table = &mut self.lock().events;
         let index = table.entry_index(event);
         let position = position.map(|position| table.pack(position));
@@ -85,17 +85,17 @@ impl UnitProgress {
     }
 
     /// The number of producer acknowledgments for an event.
-    pub fn confirmations(&self, event: &str) -> u32 {
+    pub(crate) fn confirmations(&self, event: &str) -> u32 {
         self.lock().events.get(event).map_or(0, |entry| entry.confirmations)
     }
 
     /// The number of distinct events with a producer acknowledgment.
-    pub fn confirmed_events(&self) -> usize {
+    pub(crate) fn confirmed_events(&self) -> usize {
         self.lock().events.confirmed as usize
     }
 
     /// The events with a producer acknowledgment in the current phase.
-    pub fn confirmed_in_phase(&self) -> Vec<String> {
+    pub(crate) fn confirmed_in_phase(&self) -> Vec<String> {
         let table = &self.lock().events;
         let confirmed = table.ids().filter(|(index, _)| {
             let entry = &table.entries[*index as usize];
@@ -110,7 +110,7 @@ impl UnitProgress {
     }
 
     /// Notes a delivery, and returns the number of the unit's deliveries so far.
-    pub fn note_received(&self, event: &str, process: Process) -> u64 {
+    pub(crate) fn note_received(&self, event: &str, process: Process) -> u64 {
         let table = &mut self.lock().events;
         let index = table.entry_index(event);
         let process = intern(&mut table.processes, &process);
@@ -122,16 +122,16 @@ impl UnitProgress {
     }
 
     /// The number of distinct events that were delivered.
-    pub fn events_received(&self) -> u32 {
+    pub(crate) fn events_received(&self) -> u32 {
         self.lock().events.received
     }
 
-    pub fn has_received(&self, process: &Process, event: &str) -> bool {
+    pub(crate) fn has_received(&self, process: &Process, event: &str) -> bool {
         self.lock().events.receivers(event).any(|receiver| receiver == process)
     }
 
     /// The processes that received an event after this process last did, in order.
-    pub fn later_receivers(&self, event: &str, process: &Process) -> Vec<Process> {
+    pub(crate) fn later_receivers(&self, event: &str, process: &Process) -> Vec<Process> {
         let table = &self.lock().events;
         let later = table.receivers(event).take_while(|receiver| *receiver != process);
         let mut receivers: Vec<Process> = later.cloned().collect();
@@ -147,7 +147,7 @@ impl UnitProgress {
 
     /// A `received` hit for each event that was delivered to a process. A service reports no
     /// failpoints, so these stand for the deliveries that the proxy saw.
-    pub fn delivered_to(&self, process: &Process) -> Vec<FailpointHit> {
+    pub(crate) fn delivered_to(&self, process: &Process) -> Vec<FailpointHit> {
         let table = &self.lock().events;
         let hits = table.ids().filter_map(|(_, event)| {
             let count = table.receivers(&event).filter(|receiver| *receiver == process).count();
@@ -166,7 +166,7 @@ impl UnitProgress {
     }
 
     /// Returns whether the worker is at this failpoint with this event for the first time.
-    pub fn note_failpoint(&self, hit: &FailpointHit) -> bool {
+    pub(crate) fn note_failpoint(&self, hit: &FailpointHit) -> bool {
         let table = &mut self.lock().events;
         table.last_failpoints.insert(hit.process.clone(), hit.clone());
         let index = table.entry_index(&hit.event);
@@ -178,12 +178,12 @@ impl UnitProgress {
         is_new
     }
 
-    pub fn last_failpoint(&self, process: &Process) -> Option<FailpointHit> {
+    pub(crate) fn last_failpoint(&self, process: &Process) -> Option<FailpointHit> {
         self.lock().events.last_failpoints.get(process).cloned()
     }
 
     /// Notes that a worker's ACK call has returned, whatever its outcome.
-    pub fn note_ack_returned(&self, hit: &FailpointHit) {
+    pub(crate) fn note_ack_returned(&self, hit: &FailpointHit) {
         let table = &mut self.lock().events;
         let call = AckCall {
             process: intern(&mut table.processes, &hit.process),
@@ -198,14 +198,14 @@ impl UnitProgress {
         table.ack_calls.push(call);
     }
 
-    pub fn note_ack_succeeded(&self, process: &Process, event: &str) {
+    pub(crate) fn note_ack_succeeded(&self, process: &Process, event: &str) {
         let table = &mut self.lock().events;
         let ack = (intern(&mut table.processes, process), table.entry_index(event));
         table.successful_acks.insert(ack);
     }
 
     /// A process's ACK calls for the events that it acknowledged successfully, in order.
-    pub fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit> {
+    pub(crate) fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit> {
         let table = &self.lock().events;
         let Some(process_index) = index_of(&table.processes, process) else { return Vec::new() };
         let is_acked = |entry: u32| table.successful_acks.contains(&(process_index, entry));
@@ -232,11 +232,11 @@ impl UnitProgress {
         self.lock().events.positions.count_acknowledged(cursor)
     }
 
-    pub fn note_dlq_publish_failed(&self, _event: &str) {
+    pub(crate) fn note_dlq_publish_failed(&self, _event: &str) {
         self.lock().events.has_dlq_publish_failed = true;
     }
 
-    pub fn has_dlq_publish_failed(&self) -> bool {
+    pub(crate) fn has_dlq_publish_failed(&self) -> bool {
         self.lock().events.has_dlq_publish_failed
     }
 }

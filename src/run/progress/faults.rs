@@ -24,7 +24,7 @@ pub(super) struct FaultTable {
 
 impl UnitProgress {
     /// Counts a failpoint hit or a frame that matches a fault's trigger. Returns the count so far.
-    pub fn count_arrival(&self, fault: &str) -> u32 {
+    pub(crate) fn count_arrival(&self, fault: &str) -> u32 {
         let mut state = self.lock();
         let count = state.faults.arrivals.entry(fault.to_owned()).or_default();
         *count += 1;
@@ -53,11 +53,11 @@ impl UnitProgress {
     }
 
     /// Notes that the proxy has seen the event from which a `since` trigger counts frames.
-    pub fn start_counting_frames(&self, fault: &str) {
+    pub(crate) fn start_counting_frames(&self, fault: &str) {
         self.lock().faults.counting_frames.insert(fault.to_owned());
     }
 
-    pub fn is_counting_frames(&self, fault: &str) -> bool {
+    pub(crate) fn is_counting_frames(&self, fault: &str) -> bool {
         self.lock().faults.counting_frames.contains(fault)
     }
 
@@ -71,44 +71,44 @@ impl UnitProgress {
     }
 
     /// Returns false if the fault was already triggered.
-    pub fn mark_triggered(&self, fault: &str) -> bool {
+    pub(crate) fn mark_triggered(&self, fault: &str) -> bool {
         self.lock().faults.triggered.insert(fault.to_owned())
     }
 
-    pub fn is_triggered(&self, fault: &str) -> bool {
+    pub(crate) fn is_triggered(&self, fault: &str) -> bool {
         self.lock().faults.triggered.contains(fault)
     }
 
-    pub fn note_affected_process(&self, fault: &str, process: &Process) {
+    pub(crate) fn note_affected_process(&self, fault: &str, process: &Process) {
         self.lock().faults.affected_processes.insert(fault.to_owned(), process.clone());
     }
 
     /// The process whose frame the fault affected last.
-    pub fn affected_process(&self, fault: &str) -> Option<Process> {
+    pub(crate) fn affected_process(&self, fault: &str) -> Option<Process> {
         self.lock().faults.affected_processes.get(fault).cloned()
     }
 
     /// Whether the proxy still holds the frame that triggered a fault or, in an outage, still fails
     /// its requests.
-    pub fn is_frame_held(&self, fault: &str) -> bool {
+    pub(crate) fn is_frame_held(&self, fault: &str) -> bool {
         let faults = &self.lock().faults;
         faults.triggered.contains(fault) && !faults.frame_released.contains(fault)
     }
 
-    pub fn release_frame(&self, fault: &str) {
+    pub(crate) fn release_frame(&self, fault: &str) {
         self.lock().faults.frame_released.insert(fault.to_owned());
     }
 
-    pub fn note_fault_finished(&self, fault: &str) {
+    pub(crate) fn note_fault_finished(&self, fault: &str) {
         self.lock().faults.finished.insert(fault.to_owned());
     }
 
-    pub fn is_fault_finished(&self, fault: &str) -> bool {
+    pub(crate) fn is_fault_finished(&self, fault: &str) -> bool {
         self.lock().faults.finished.contains(fault)
     }
 
     /// Adds a paused handler to a barrier, unless the barrier is closed.
-    pub fn arrive_at_barrier(&self, fault: &str, hit: &FailpointHit) -> BarrierArrival {
+    pub(crate) fn arrive_at_barrier(&self, fault: &str, hit: &FailpointHit) -> BarrierArrival {
         let barriers = &mut self.lock().faults.barriers;
         let barrier = barriers.entry(fault.to_owned()).or_insert_with(|| Some(Vec::new()));
         let Some(paused) = barrier else { return BarrierArrival::Closed };
@@ -116,12 +116,12 @@ impl UnitProgress {
         if paused.len() == 1 { BarrierArrival::First } else { BarrierArrival::Later }
     }
 
-    pub fn paused_at_barrier(&self, fault: &str) -> Vec<FailpointHit> {
+    pub(crate) fn paused_at_barrier(&self, fault: &str) -> Vec<FailpointHit> {
         self.lock().faults.barriers.get(fault).cloned().flatten().unwrap_or_default()
     }
 
     /// Returns the handlers that were paused at the barrier.
-    pub fn close_barrier(&self, fault: &str) -> Vec<FailpointHit> {
+    pub(crate) fn close_barrier(&self, fault: &str) -> Vec<FailpointHit> {
         self.lock().faults.barriers.insert(fault.to_owned(), None).flatten().unwrap_or_default()
     }
 }

@@ -23,20 +23,20 @@ pub(super) struct ProcessTable {
 }
 
 impl UnitProgress {
-    pub fn expect_hello(&self, process: Process) {
+    pub(crate) fn expect_hello(&self, process: Process) {
         self.lock().processes.awaiting_hello.insert(process, Instant::now());
     }
 
-    pub fn note_hello(&self, process: &Process) {
+    pub(crate) fn note_hello(&self, process: &Process) {
         self.lock().processes.awaiting_hello.remove(process);
     }
 
-    pub fn awaits_hello(&self, process: &Process) -> bool {
+    pub(crate) fn awaits_hello(&self, process: &Process) -> bool {
         self.lock().processes.awaiting_hello.contains_key(process)
     }
 
     /// A process that has not sent `hello` within `timeout` of its start.
-    pub fn overdue_hello(&self, timeout: Duration) -> Option<Process> {
+    pub(crate) fn overdue_hello(&self, timeout: Duration) -> Option<Process> {
         let awaiting_hello = &self.lock().processes.awaiting_hello;
         let overdue = awaiting_hello.iter().find(|(_, started)| started.elapsed() > timeout);
         overdue.map(|(process, _)| process.clone())
@@ -44,22 +44,22 @@ impl UnitProgress {
 
     /// If so, the process's output is no protocol message but comes from its runtime: a JVM that
     /// is stopped during start-up writes to standard output.
-    pub fn was_signalled_before_hello(&self, process: &Process) -> bool {
+    pub(crate) fn was_signalled_before_hello(&self, process: &Process) -> bool {
         let processes = &self.lock().processes;
         processes.awaiting_hello.contains_key(process) && processes.signals.contains_key(process)
     }
 
     /// Notes that a process has connected and subscribed.
-    pub fn note_ready(&self, process: Process) {
+    pub(crate) fn note_ready(&self, process: Process) {
         self.lock().processes.ready.insert(process);
     }
 
-    pub fn is_ready(&self, process: &Process) -> bool {
+    pub(crate) fn is_ready(&self, process: &Process) -> bool {
         self.lock().processes.ready.contains(process)
     }
 
     /// Notes that partitions were assigned to a process, or that they were revoked or lost.
-    pub fn note_rebalance(&self, process: &Process, change: &str, partitions: &[String]) {
+    pub(crate) fn note_rebalance(&self, process: &Process, change: &str, partitions: &[String]) {
         let mut state = self.lock();
         let assigned = state.processes.partitions.entry(process.clone()).or_default();
         match change {
@@ -68,12 +68,12 @@ impl UnitProgress {
         }
     }
 
-    pub fn has_partitions(&self, process: &Process) -> bool {
+    pub(crate) fn has_partitions(&self, process: &Process) -> bool {
         self.lock().processes.partitions.get(process).is_some_and(|assigned| !assigned.is_empty())
     }
 
     /// Counts a publish result, whatever its outcome. Returns whether it is the process's first.
-    pub fn count_publish_result(&self, process: &Process) -> bool {
+    pub(crate) fn count_publish_result(&self, process: &Process) -> bool {
         let mut state = self.lock();
         let count = state.processes.publish_results.entry(process.clone()).or_default();
         *count += 1;
@@ -84,31 +84,31 @@ impl UnitProgress {
         self.lock().processes.publish_results.get(process).copied().unwrap_or_default()
     }
 
-    pub fn note_statement(&self, process: &Process) {
+    pub(crate) fn note_statement(&self, process: &Process) {
         *self.lock().processes.statements.entry(process.clone()).or_default() += 1;
     }
 
     /// The number of SQL statements from each process, if the proxy counts them for this unit.
-    pub fn statements(&self) -> BTreeMap<Process, u64> {
+    pub(crate) fn statements(&self) -> BTreeMap<Process, u64> {
         self.lock().processes.statements.clone()
     }
 
-    pub fn note_bye(&self, process: Process, error: Option<String>) {
+    pub(crate) fn note_bye(&self, process: Process, error: Option<String>) {
         self.lock().processes.byes.insert(process, error);
     }
 
-    pub fn has_sent_bye(&self, process: &Process) -> bool {
+    pub(crate) fn has_sent_bye(&self, process: &Process) -> bool {
         self.lock().processes.byes.contains_key(process)
     }
 
     /// The error in a process's `bye` message.
-    pub fn fatal_error(&self, process: &Process) -> Option<String> {
+    pub(crate) fn fatal_error(&self, process: &Process) -> Option<String> {
         self.lock().processes.byes.get(process).cloned().flatten()
     }
 
     /// Notes a signal that the runner is about to send. Signals after SIGKILL are ignored, because
     /// they cannot be the cause of the exit.
-    pub fn note_signalled(&self, process: Process, signal: i32) {
+    pub(crate) fn note_signalled(&self, process: Process, signal: i32) {
         let mut state = self.lock();
         let last_signal = state.processes.signals.entry(process).or_insert(signal);
         if *last_signal != SIGKILL {
@@ -117,18 +117,18 @@ impl UnitProgress {
     }
 
     /// The last signal that the runner sent to a process, or SIGKILL if that was among them.
-    pub fn signal_sent(&self, process: &Process) -> Option<i32> {
+    pub(crate) fn signal_sent(&self, process: &Process) -> Option<i32> {
         self.lock().processes.signals.get(process).copied()
     }
 
-    pub fn note_exited(&self, process: Process, exit: Exit) {
+    pub(crate) fn note_exited(&self, process: Process, exit: Exit) {
         let mut state = self.lock();
         state.processes.awaiting_hello.remove(&process);
         state.processes.exits.insert(process, exit);
     }
 
     /// `None` until the process has been reaped.
-    pub fn exit_status(&self, process: &Process) -> Option<Exit> {
+    pub(crate) fn exit_status(&self, process: &Process) -> Option<Exit> {
         self.lock().processes.exits.get(process).copied()
     }
 }

@@ -2,7 +2,7 @@
 //! unmodified services, which the runner only observes from outside.
 
 pub(crate) mod service;
-pub mod worker;
+pub(crate) mod worker;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -109,7 +109,10 @@ pub(super) fn of_role(context: &UnitContext, role: Role) -> Box<dyn Subject + '_
 }
 
 /// Starts all processes of a worker of the scenario.
-pub async fn start_worker(context: &UnitContext, name: &str) -> Result<Vec<Process>, EnvError> {
+pub(crate) async fn start_worker(
+    context: &UnitContext,
+    name: &str,
+) -> Result<Vec<Process>, EnvError> {
     let spec = find_spec(context, name)?;
     if spec.role == Role::Producer && context.unit.takes_requests() {
         service::api::sender::start_producer(context, name);
@@ -127,7 +130,7 @@ pub async fn start_worker(context: &UnitContext, name: &str) -> Result<Vec<Proce
 }
 
 /// Starts one process of a worker.
-pub async fn start_process(
+pub(crate) async fn start_process(
     context: &UnitContext,
     name: &str,
     process: Process,

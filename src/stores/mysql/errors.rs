@@ -30,7 +30,7 @@ pub(super) struct Injection {
 
 impl Injection {
     /// Also returns the bytes to send in place of the request.
-    pub fn new(
+    pub(crate) fn new(
         request: &FailingRequest<'_>,
         error: SqlError,
         capabilities: Capabilities,
@@ -56,7 +56,7 @@ impl Injection {
         Some((injection, requests.concat()))
     }
 
-    pub fn rewrite(&mut self, response: &[u8]) -> Rewrite {
+    pub(crate) fn rewrite(&mut self, response: &[u8]) -> Rewrite {
         let payload = packet::payload(response);
         if self.hidden_responses == 0 {
             return Rewrite::Replace(packet::encode(self.sequence_id, &payload));
@@ -66,7 +66,7 @@ impl Injection {
         Rewrite::Hide
     }
 
-    pub fn is_confirmed_by(&self, failure: &Failure) -> bool {
+    pub(crate) fn is_confirmed_by(&self, failure: &Failure) -> bool {
         self.has_taken_effect && failure.number == self.number
     }
 }

@@ -11,7 +11,7 @@ pub(super) struct Sql<'a> {
 
 impl<'a> Sql<'a> {
     /// Splits the whole text into non-empty pieces.
-    pub fn tokens(self) -> impl Iterator<Item = Token<'a>> {
+    pub(crate) fn tokens(self) -> impl Iterator<Item = Token<'a>> {
         sql_tokens::split(self.text, move |text| {
             Some(match text {
                 [] => return None,
@@ -29,7 +29,7 @@ impl<'a> Sql<'a> {
     }
 
     /// The values among these tokens, with their escapes resolved and a space before each.
-    pub fn values(self, tokens: &[Token<'_>]) -> Vec<u8> {
+    pub(crate) fn values(self, tokens: &[Token<'_>]) -> Vec<u8> {
         let mut values = Vec::new();
         for token in tokens.iter().filter(|token| token.is_value()) {
             values.push(b' ');
@@ -48,7 +48,7 @@ impl<'a> Sql<'a> {
     }
 
     /// One line, with `?` for each literal.
-    pub fn without_values(self) -> String {
+    pub(crate) fn without_values(self) -> String {
         let start = Self { text: &self.text[..self.text.len().min(SHOWN_BYTES)], ..self };
         let tokens = Vec::from_iter(start.tokens());
         sql_tokens::without_values(&tokens, sql_tokens::has_doubtful_quotes(&tokens))

@@ -10,13 +10,13 @@ pub(super) struct Capabilities(pub u32);
 
 impl Capabilities {
     const CONNECT_WITH_DB: u32 = 1 << 3;
-    pub const COMPRESSION: u32 = (1 << 5) | (1 << 26);
-    pub const TLS: u32 = 1 << 11;
+    pub(crate) const COMPRESSION: u32 = (1 << 5) | (1 << 26);
+    pub(crate) const TLS: u32 = 1 << 11;
     const LONG_AUTH_DATA: u32 = 1 << 21;
-    pub const DEPRECATE_EOF: u32 = 1 << 24;
-    pub const QUERY_ATTRIBUTES: u32 = 1 << 27;
+    pub(crate) const DEPRECATE_EOF: u32 = 1 << 24;
+    pub(crate) const QUERY_ATTRIBUTES: u32 = 1 << 27;
 
-    pub fn has(self, flags: u32) -> bool {
+    pub(crate) fn has(self, flags: u32) -> bool {
         self.0 & flags != 0
     }
 }
@@ -30,7 +30,7 @@ pub(super) struct Greeting {
 }
 
 impl Greeting {
-    pub fn parse(frame: &[u8]) -> Option<Self> {
+    pub(crate) fn parse(frame: &[u8]) -> Option<Self> {
         let [_, _, 0, 0, PROTOCOL_VERSION, b'1'..=b'9', ..] = frame else { return None };
         let mut rest = &frame[HEADER_BYTES + 1..];
         let version = lossy_string(take_c_string(&mut rest)?);
@@ -47,7 +47,7 @@ impl Greeting {
     }
 
     /// The nonce in the frame that this was parsed from.
-    pub fn nonce(&self, frame: &[u8]) -> Option<Vec<u8>> {
+    pub(crate) fn nonce(&self, frame: &[u8]) -> Option<Vec<u8>> {
         let [low_offset, high_offset] = self.offsets;
         // A filler separates the first part from the capabilities.
         let first_part = frame.get(low_offset - 9..low_offset - 1)?;
@@ -57,7 +57,7 @@ impl Greeting {
     }
 
     /// Removes capabilities from the frame that this was parsed from.
-    pub fn withdraw(&self, flags: u32, frame: &mut [u8]) {
+    pub(crate) fn withdraw(&self, flags: u32, frame: &mut [u8]) {
         let remaining = (self.capabilities.0 & !flags).to_le_bytes();
         for (offset, half) in self.offsets.into_iter().zip(remaining.chunks(2)) {
             frame[offset..offset + 2].copy_from_slice(half);
@@ -76,7 +76,7 @@ pub(super) enum Login {
 }
 
 impl Login {
-    pub fn parse(mut payload: &[u8]) -> Option<Self> {
+    pub(crate) fn parse(mut payload: &[u8]) -> Option<Self> {
         let capabilities = Capabilities(take_u32(&mut payload)?);
         // The packet size limit, the character set and a filler.
         take(&mut payload, 4 + 1 + 23)?;

@@ -11,23 +11,23 @@ pub(super) const PAYLOAD_MAX: usize = 0xff_ffff;
 
 /// The first byte of a request.
 pub(super) mod command {
-    pub const QUIT: u8 = 0x01;
-    pub const INIT_DB: u8 = 0x02;
-    pub const QUERY: u8 = 0x03;
-    pub const FIELD_LIST: u8 = 0x04;
-    pub const STATISTICS: u8 = 0x09;
-    pub const CHANGE_USER: u8 = 0x11;
-    pub const BINLOG_DUMP: u8 = 0x12;
-    pub const STMT_PREPARE: u8 = 0x16;
-    pub const STMT_EXECUTE: u8 = 0x17;
-    pub const STMT_SEND_LONG_DATA: u8 = 0x18;
-    pub const STMT_CLOSE: u8 = 0x19;
-    pub const STMT_RESET: u8 = 0x1a;
-    pub const STMT_FETCH: u8 = 0x1c;
-    pub const BINLOG_DUMP_GTID: u8 = 0x1e;
-    pub const RESET_CONNECTION: u8 = 0x1f;
+    pub(crate) const QUIT: u8 = 0x01;
+    pub(crate) const INIT_DB: u8 = 0x02;
+    pub(crate) const QUERY: u8 = 0x03;
+    pub(crate) const FIELD_LIST: u8 = 0x04;
+    pub(crate) const STATISTICS: u8 = 0x09;
+    pub(crate) const CHANGE_USER: u8 = 0x11;
+    pub(crate) const BINLOG_DUMP: u8 = 0x12;
+    pub(crate) const STMT_PREPARE: u8 = 0x16;
+    pub(crate) const STMT_EXECUTE: u8 = 0x17;
+    pub(crate) const STMT_SEND_LONG_DATA: u8 = 0x18;
+    pub(crate) const STMT_CLOSE: u8 = 0x19;
+    pub(crate) const STMT_RESET: u8 = 0x1a;
+    pub(crate) const STMT_FETCH: u8 = 0x1c;
+    pub(crate) const BINLOG_DUMP_GTID: u8 = 0x1e;
+    pub(crate) const RESET_CONNECTION: u8 = 0x1f;
     /// Only in MariaDB.
-    pub const STMT_BULK_EXECUTE: u8 = 0xfa;
+    pub(crate) const STMT_BULK_EXECUTE: u8 = 0xfa;
 }
 
 pub(super) fn payload_length([low, middle, high, _]: [u8; HEADER_BYTES]) -> usize {

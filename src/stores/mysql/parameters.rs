@@ -11,15 +11,15 @@ use crate::wire::primitives::{take, take_array};
 
 /// The types with a fixed width. A value of any other type starts with its length.
 mod field_type {
-    pub const TINY: u8 = 1;
-    pub const SHORT: u8 = 2;
-    pub const LONG: u8 = 3;
-    pub const FLOAT: u8 = 4;
-    pub const DOUBLE: u8 = 5;
-    pub const NULL: u8 = 6;
-    pub const LONGLONG: u8 = 8;
-    pub const INT24: u8 = 9;
-    pub const YEAR: u8 = 13;
+    pub(crate) const TINY: u8 = 1;
+    pub(crate) const SHORT: u8 = 2;
+    pub(crate) const LONG: u8 = 3;
+    pub(crate) const FLOAT: u8 = 4;
+    pub(crate) const DOUBLE: u8 = 5;
+    pub(crate) const NULL: u8 = 6;
+    pub(crate) const LONGLONG: u8 = 8;
+    pub(crate) const INT24: u8 = 9;
+    pub(crate) const YEAR: u8 = 13;
 }
 
 const BULK_HAS_TYPES: u16 = 128;
@@ -56,19 +56,19 @@ pub(super) fn skip_attributes(mut body: &[u8], capabilities: Capabilities) -> Op
 }
 
 impl Parameters {
-    pub fn note_long_data(&mut self, mut body: &[u8]) {
+    pub(crate) fn note_long_data(&mut self, mut body: &[u8]) {
         self.streamed.extend(take_u16(&mut body).map(usize::from));
         self.note_value(body);
     }
 
     /// Forgets the values, and returns their events.
-    pub fn reset(&mut self) -> Vec<String> {
+    pub(crate) fn reset(&mut self) -> Vec<String> {
         self.streamed.clear();
         mem::take(&mut self.events)
     }
 
     /// The events in the values of a `COM_STMT_EXECUTE`.
-    pub fn execute(&mut self, mut body: &[u8], capabilities: Capabilities) -> Vec<String> {
+    pub(crate) fn execute(&mut self, mut body: &[u8], capabilities: Capabilities) -> Vec<String> {
         if let Some((count, nulls)) = self.read_header(&mut body, capabilities) {
             self.read_values(&mut body, count, nulls, capabilities);
         }
@@ -78,14 +78,18 @@ impl Parameters {
     }
 
     /// The events in the rows of a `COM_STMT_BULK_EXECUTE`.
-    pub fn execute_bulk(&mut self, mut body: &[u8]) -> Vec<String> {
+    pub(crate) fn execute_bulk(&mut self, mut body: &[u8]) -> Vec<String> {
         self.read_rows(&mut body);
         self.note_value(body);
         self.reset()
     }
 
     /// Adds the withheld types to a `COM_STMT_EXECUTE` that has none.
-    pub fn restore_types(&mut self, body: &[u8], capabilities: Capabilities) -> Option<Vec<u8>> {
+    pub(crate) fn restore_types(
+        &mut self,
+        body: &[u8],
+        capabilities: Capabilities,
+    ) -> Option<Vec<u8>> {
         if !mem::take(&mut self.are_types_withheld) {
             return None;
         }

@@ -17,13 +17,13 @@ pub(super) const GENERAL_STATE: &str = "HY000";
 pub(super) struct Status(pub u16);
 
 impl Status {
-    pub const IN_TRANSACTION: u16 = 1;
-    pub const AUTOCOMMIT: u16 = 1 << 1;
-    pub const MORE_RESULTS: u16 = 1 << 3;
+    pub(crate) const IN_TRANSACTION: u16 = 1;
+    pub(crate) const AUTOCOMMIT: u16 = 1 << 1;
+    pub(crate) const MORE_RESULTS: u16 = 1 << 3;
     const CURSOR_EXISTS: u16 = 1 << 6;
-    pub const NO_BACKSLASH_ESCAPES: u16 = 1 << 9;
+    pub(crate) const NO_BACKSLASH_ESCAPES: u16 = 1 << 9;
 
-    pub fn has(self, flag: u16) -> bool {
+    pub(crate) fn has(self, flag: u16) -> bool {
         self.0 & flag != 0
     }
 }
@@ -85,7 +85,7 @@ pub(super) struct Failure {
 
 impl Expected {
     /// Reads the next packet.
-    pub fn advance(&mut self, payload: &[u8], capabilities: Capabilities) -> Option<Reply> {
+    pub(crate) fn advance(&mut self, payload: &[u8], capabilities: Capabilities) -> Option<Reply> {
         let has_eof = !capabilities.has(Capabilities::DEPRECATE_EOF);
         let after_columns = if has_eof { Self::EndOfColumns } else { Self::Rows { seen: 0 } };
         *self = match (*self, payload) {
@@ -144,7 +144,7 @@ impl Expected {
 }
 
 impl Reply {
-    pub fn is_last(&self) -> bool {
+    pub(crate) fn is_last(&self) -> bool {
         match self {
             Self::Part | Self::FileRequest => false,
             Self::Prepared { is_last, .. } => *is_last,
@@ -156,7 +156,7 @@ impl Reply {
 
 impl Success {
     /// Reads an OK or EOF packet.
-    pub fn parse(payload: &[u8]) -> Option<Self> {
+    pub(crate) fn parse(payload: &[u8]) -> Option<Self> {
         let mut body = match payload {
             [EOF, _, _, low, high] => {
                 let status = Status(u16::from_le_bytes([*low, *high]));
@@ -177,7 +177,7 @@ impl Success {
 
     /// The rows that a write has changed. Most drivers ask the server to count an unchanged row as
     /// affected, and it counts a replaced one twice.
-    pub fn changed_rows(&self, command: &str) -> u64 {
+    pub(crate) fn changed_rows(&self, command: &str) -> u64 {
         match (command, self.counts.as_slice()) {
             _ if self.is_result_set => self.rows,
             ("UPDATE", [_matched, changed, ..]) => *changed,
@@ -189,7 +189,7 @@ impl Success {
 }
 
 impl Failure {
-    pub fn parse(payload: &[u8]) -> Option<Self> {
+    pub(crate) fn parse(payload: &[u8]) -> Option<Self> {
         let mut body = payload.strip_prefix(&[ERR])?;
         let number = take_u16(&mut body)?;
         let state = body.strip_prefix(b"#").and_then(|rest| rest.get(..GENERAL_STATE.len()));
@@ -197,7 +197,7 @@ impl Failure {
     }
 
     /// The SQLSTATE, or the error number where that says more.
-    pub fn code(&self) -> String {
+    pub(crate) fn code(&self) -> String {
         if self.state == GENERAL_STATE { self.number.to_string() } else { self.state.clone() }
     }
 }

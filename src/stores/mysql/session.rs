@@ -23,12 +23,12 @@ pub(super) struct Step {
 }
 
 impl Step {
-    pub fn changes_data(&self) -> bool {
+    pub(crate) fn changes_data(&self) -> bool {
         self.operations.iter().any(|one| one.operation != Operation::Read)
     }
 
     /// Whether it commits the writes of earlier statements.
-    pub fn is_commit(&self) -> bool {
+    pub(crate) fn is_commit(&self) -> bool {
         self.operations.first().is_some_and(|first| first.operation == Operation::Commit)
     }
 }
@@ -46,7 +46,7 @@ pub(super) struct Forecast {
 }
 
 impl Forecast {
-    pub fn run(&mut self, action: &Action, own_events: &[String]) -> Step {
+    pub(crate) fn run(&mut self, action: &Action, own_events: &[String]) -> Step {
         let operations = match action {
             Action::Begin | Action::Commit => self.commit(),
             Action::SchemaChange => {
@@ -83,7 +83,7 @@ impl Forecast {
     }
 
     /// Adopts the server's state, once it has answered every request.
-    pub fn correct(&mut self, status: Status) {
+    pub(crate) fn correct(&mut self, status: Status) {
         self.autocommit = status.has(Status::AUTOCOMMIT);
         self.in_transaction = status.has(Status::IN_TRANSACTION);
         if !self.in_transaction {
@@ -143,12 +143,12 @@ pub(super) struct Session {
 }
 
 impl Session {
-    pub fn has_uncommitted_writes(&self) -> bool {
+    pub(crate) fn has_uncommitted_writes(&self) -> bool {
         self.has_written
     }
 
     /// Notes the end of a statement, or of another request if there is no `step`.
-    pub fn succeed(&mut self, step: Option<Step>, success: &Success) -> Meaning {
+    pub(crate) fn succeed(&mut self, step: Option<Step>, success: &Success) -> Meaning {
         let was_in_transaction = self.status.has(Status::IN_TRANSACTION);
         self.status = success.status;
         let Some(Step { action, operations }) = step else { return Meaning::default() };
@@ -177,7 +177,7 @@ impl Session {
     }
 
     /// An error packet has no status, so this derives it.
-    pub fn fail(&mut self, step: Option<&Step>, failure: &Failure) -> Meaning {
+    pub(crate) fn fail(&mut self, step: Option<&Step>, failure: &Failure) -> Meaning {
         if failure.number == DEADLOCK || step.is_some_and(Step::is_commit) {
             self.status.0 &= !Status::IN_TRANSACTION;
             self.end_transaction();

@@ -12,7 +12,7 @@ pub(super) struct TableName {
 
 impl TableName {
     /// Whether case matters depends on the server's `lower_case_table_names`.
-    pub fn to_lowercase(&self) -> Self {
+    pub(crate) fn to_lowercase(&self) -> Self {
         Self { database: self.database.to_lowercase(), name: self.name.to_lowercase() }
     }
 }
@@ -25,22 +25,22 @@ pub(super) struct WriteCounts {
 }
 
 impl WriteCounts {
-    pub fn new(main_database: &str) -> Self {
+    pub(crate) fn new(main_database: &str) -> Self {
         Self { main_database: main_database.to_owned(), rows: Mutex::default() }
     }
 
-    pub fn is_in_main_database(&self, table: &TableName) -> bool {
+    pub(crate) fn is_in_main_database(&self, table: &TableName) -> bool {
         table.database.eq_ignore_ascii_case(&self.main_database)
     }
 
-    pub fn add(&self, table: &TableName, rows: u64) {
+    pub(crate) fn add(&self, table: &TableName, rows: u64) {
         let mut counts = self.by_table();
         let count = counts.entry(table.to_lowercase()).or_default();
         *count = count.saturating_add(rows);
     }
 
     /// The names are in lower case.
-    pub fn by_table(&self) -> MutexGuard<'_, BTreeMap<TableName, u64>> {
+    pub(crate) fn by_table(&self) -> MutexGuard<'_, BTreeMap<TableName, u64>> {
         self.rows.lock()
     }
 }

@@ -86,7 +86,7 @@ pub(super) struct Command<'a> {
 
 impl<'a> Command<'a> {
     /// `None` for an empty request, which the server does not answer.
-    pub fn parse(request: &'a [u8]) -> Option<Self> {
+    pub(crate) fn parse(request: &'a [u8]) -> Option<Self> {
         let mut words = resp::words(request).into_iter();
         let name = String::from_utf8_lossy(&words.next()?).to_ascii_uppercase();
         // Any other command may write, and so gets the faults of a write.
@@ -98,15 +98,15 @@ impl<'a> Command<'a> {
         Some(Self { name, class, arguments: words.collect() })
     }
 
-    pub fn is_known(&self) -> bool {
+    pub(crate) fn is_known(&self) -> bool {
         CLASSES.contains_key(self.name.as_str())
     }
 
-    pub fn argument(&self, index: usize) -> Option<&[u8]> {
+    pub(crate) fn argument(&self, index: usize) -> Option<&[u8]> {
         self.arguments.get(index).map(|argument| &argument[..])
     }
 
-    pub fn position(&self, keyword: &str) -> Option<usize> {
+    pub(crate) fn position(&self, keyword: &str) -> Option<usize> {
         self.arguments.iter().position(|word| word.eq_ignore_ascii_case(keyword.as_bytes()))
     }
 
@@ -125,7 +125,7 @@ impl<'a> Command<'a> {
         self.argument(index)
     }
 
-    pub fn access(&self, database: usize) -> Option<Access> {
+    pub(crate) fn access(&self, database: usize) -> Option<Access> {
         let operation = match self.class {
             Class::Session | Class::Subscription => return None,
             // A message is not stored, and a read-only server accepts it.
@@ -139,13 +139,13 @@ impl<'a> Command<'a> {
     }
 
     /// One line without values.
-    pub fn statement(&self, access: &Access) -> String {
+    pub(crate) fn statement(&self, access: &Access) -> String {
         let hidden = self.arguments.len().saturating_sub(1).min(MAX_SHOWN_ARGUMENTS);
         format!("{} {}{}", access.command, access.table, " ?".repeat(hidden))
     }
 
     /// Whether this successful response shows a change. That of a script does not.
-    pub fn has_changed_data(&self, response: Value<'_>) -> bool {
+    pub(crate) fn has_changed_data(&self, response: Value<'_>) -> bool {
         match self.class {
             // The response is the previous value.
             _ if self.name == "SET" && self.position("GET") > Some(1) => {

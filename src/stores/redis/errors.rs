@@ -25,7 +25,7 @@ pub(super) struct Failure {
 
 impl Failure {
     /// `None` if a real server could not give this error.
-    pub fn of(command: &Command<'_>, error: SqlError) -> Option<Self> {
+    pub(crate) fn of(command: &Command<'_>, error: SqlError) -> Option<Self> {
         let message = match (error, command.class) {
             (SqlError::ReadOnly, Class::Read | Class::Publish) => return None,
             (SqlError::ReadOnly, _) => READ_ONLY,

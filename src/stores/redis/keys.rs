@@ -19,11 +19,11 @@ pub(super) struct Key {
 }
 
 impl Key {
-    pub fn new(database: usize, name: &[u8]) -> Self {
+    pub(crate) fn new(database: usize, name: &[u8]) -> Self {
         Self { database, name: name.to_vec() }
     }
 
-    pub fn table(&self) -> String {
+    pub(crate) fn table(&self) -> String {
         let pattern = pattern(&String::from_utf8_lossy(&self.name));
         match self.database {
             0 => pattern,

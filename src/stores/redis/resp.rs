@@ -69,17 +69,17 @@ pub(super) struct Value<'a>(&'a [u8]);
 
 impl<'a> Value<'a> {
     /// Skips any attributes.
-    pub fn new(bytes: &'a [u8]) -> Self {
+    pub(crate) fn new(bytes: &'a [u8]) -> Self {
         let value = Self(bytes);
         if value.tag() == b'|' { value.items().last().unwrap_or(value) } else { value }
     }
 
-    pub fn tag(self) -> u8 {
+    pub(crate) fn tag(self) -> u8 {
         self.0.first().copied().unwrap_or_default()
     }
 
     /// The content of a string, a number or an error.
-    pub fn text(self) -> &'a [u8] {
+    pub(crate) fn text(self) -> &'a [u8] {
         let Some(header) = Header::parse(self.0) else { return &[] };
         match (header.tag, header.size()) {
             (b'$' | b'!' | b'=', Some(size)) => {
@@ -90,7 +90,7 @@ impl<'a> Value<'a> {
     }
 
     /// Empty unless it is an aggregate.
-    pub fn items(self) -> impl Iterator<Item = Value<'a>> {
+    pub(crate) fn items(self) -> impl Iterator<Item = Value<'a>> {
         let header = Header::parse(self.0).filter(|header| b"*~>%|".contains(&header.tag));
         let mut rest = &self.0[header.map_or(self.0.len(), |header| header.length)..];
         std::iter::from_fn(move || {
@@ -100,16 +100,16 @@ impl<'a> Value<'a> {
         })
     }
 
-    pub fn is_error(self) -> bool {
+    pub(crate) fn is_error(self) -> bool {
         matches!(self.tag(), b'-' | b'!')
     }
 
-    pub fn is_null(self) -> bool {
+    pub(crate) fn is_null(self) -> bool {
         matches!(self.0, b"_\r\n" | b"$-1\r\n" | b"*-1\r\n")
     }
 
     /// Whether it is null, the integer 0 or an empty aggregate.
-    pub fn is_nothing(self) -> bool {
+    pub(crate) fn is_nothing(self) -> bool {
         self.is_null() || matches!(self.0, [b':' | b'*' | b'~' | b'%', b'0', b'\r', b'\n'])
     }
 }

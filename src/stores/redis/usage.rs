@@ -27,7 +27,7 @@ pub(super) struct Login {
 pub(super) struct SharedUsage(Arc<Mutex<Usage>>);
 
 impl SharedUsage {
-    pub fn lock(&self) -> MutexGuard<'_, Usage> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Usage> {
         self.0.lock()
     }
 }
@@ -68,7 +68,12 @@ impl Usage {
         }
     }
 
-    pub fn note_success(&mut self, database: usize, command: &Command<'_>, response: Value<'_>) {
+    pub(crate) fn note_success(
+        &mut self,
+        database: usize,
+        command: &Command<'_>,
+        response: Value<'_>,
+    ) {
         let Some(first) = command.argument(0) else { return };
         let key = Key::new(database, first);
         let member = command.argument(1);
@@ -129,14 +134,14 @@ impl Usage {
         }
     }
 
-    pub fn note_unloaded_script(&mut self, call: &Command<'_>) {
+    pub(crate) fn note_unloaded_script(&mut self, call: &Command<'_>) {
         if self.unloaded_calls.len() < MAX_REMEMBERED {
             self.unloaded_calls.insert(hash_of(call.arguments.get(1..)));
         }
     }
 
     /// Whether this repeats a call that got `NOSCRIPT`. It is true once for each such call.
-    pub fn take_unloaded_script(&mut self, call: &Command<'_>) -> bool {
+    pub(crate) fn take_unloaded_script(&mut self, call: &Command<'_>) -> bool {
         call.name.starts_with("EVAL")
             && self.unloaded_calls.remove(&hash_of(call.arguments.get(1..)))
     }

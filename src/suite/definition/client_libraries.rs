@@ -27,7 +27,7 @@ impl ClientLibrary {
     }
 
     /// `None` if no manifest declares the library's options.
-    pub fn declared_options(&self) -> Option<Vec<&ClientOptions>> {
+    pub(crate) fn declared_options(&self) -> Option<Vec<&ClientOptions>> {
         (!self.options.is_empty()).then(|| self.options.iter().collect())
     }
 }
@@ -38,7 +38,7 @@ impl ClientLibrary {
 pub struct ClientLibraries(BTreeMap<String, ClientLibrary>);
 
 impl ClientLibraries {
-    pub fn add_manifest(&mut self, manifest: &WorkerManifest) {
+    pub(crate) fn add_manifest(&mut self, manifest: &WorkerManifest) {
         for (broker, client) in &manifest.clients {
             let library = self.0.entry(client.library.clone()).or_insert_with(|| ClientLibrary {
                 broker: *broker,

@@ -14,7 +14,7 @@ const CONTAINER_PLACEHOLDER_START: &str = "{container:";
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ComposeService")]
-pub struct ComposeSpec {
+pub(crate) struct ComposeSpec {
     /// Compose files, relative to the working directory. A later one overrides an earlier one.
     pub(crate) files: Vec<String>,
     /// The name of the service. Without it, the project supplies only the servers, and `command`

@@ -43,7 +43,7 @@ pub struct ControlSpec {
 }
 
 impl ControlSpec {
-    pub fn applies_to(&self, broker: BrokerKind) -> bool {
+    pub(crate) fn applies_to(&self, broker: BrokerKind) -> bool {
         self.brokers.is_empty() || self.brokers.contains(&broker)
     }
 }
@@ -81,7 +81,7 @@ pub struct ControlOverrides {
     pub faults: BTreeMap<String, FaultOverrides>,
     /// Frame faults that the proxy injects only in this control, to simulate a faulty server.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub lies: Vec<FrameSpec>,
+    pub(crate) lies: Vec<FrameSpec>,
     /// Overrides of the unit's topic or namespace settings, by broker. Other settings are kept.
     #[serde(default)]
     #[schemars(with = "Keyed<BrokerKind, BTreeMap<String, Scalar>>")]
@@ -113,24 +113,24 @@ pub struct ControlOverrides {
 pub struct WorkerOverrides {
     /// Replaces the worker's processing pattern.
     #[schemars(with = "Option<PatternName>")]
-    pub pattern: Option<String>,
+    pub(crate) pattern: Option<String>,
     /// Replaces the worker with a black-box consumer. Use `pattern` for a reference worker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program: Option<ProgramSpec>,
     /// Replaces all of the worker's handler rules.
-    pub handler: Option<Vec<HandlerRule>>,
+    pub(crate) handler: Option<Vec<HandlerRule>>,
     /// Overrides how DLQ messages are published.
-    pub dead_letter_mode: Option<DeadLetterMode>,
+    pub(crate) dead_letter_mode: Option<DeadLetterMode>,
     /// Overrides the number of deliveries before a message goes to the DLQ.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1000))]
-    pub max_deliveries: Option<u32>,
+    pub(crate) max_deliveries: Option<u32>,
     /// Uses the outbox of another application.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Id>")]
     pub outbox: Option<String>,
     /// Overrides the action taken when a DLQ publish fails.
-    pub on_dead_letter_failure: Option<OnDeadLetterFailure>,
+    pub(crate) on_dead_letter_failure: Option<OnDeadLetterFailure>,
     /// Client option overrides, by broker. Other options are kept.
     #[serde(default)]
     #[schemars(with = "Keyed<BrokerKind, BTreeMap<String, Scalar>>")]
@@ -138,7 +138,7 @@ pub struct WorkerOverrides {
     /// Client option overrides, by client library.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<SafeName, BTreeMap<String, OptionOverride>>")]
-    pub client_options: BTreeMap<String, BTreeMap<String, Option<String>>>,
+    pub(crate) client_options: BTreeMap<String, BTreeMap<String, Option<String>>>,
     /// Overrides the number of processes.
     #[schemars(range(min = 1, max = 64))]
     pub count: Option<u32>,
@@ -163,5 +163,5 @@ pub struct FaultOverrides {
     /// Overrides the kind of network fault.
     pub how: Option<NetworkFault>,
     /// Overrides the duration of the network fault.
-    pub lasts: Option<DurationSpec>,
+    pub(crate) lasts: Option<DurationSpec>,
 }

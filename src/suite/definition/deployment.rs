@@ -7,7 +7,7 @@ use super::program::ProgramSpec;
 /// Each instance starts as one version, and comes back as the other after a fault has ended it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Deployment {
+pub(crate) struct Deployment {
     pub(crate) direction: Direction,
     /// It is never saved, because its command and variables may have secrets.
     #[serde(skip)]

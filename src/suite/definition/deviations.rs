@@ -40,7 +40,7 @@ pub struct DeviationSpec {
     pub check: String,
     /// The affected client or server, and its versions.
     #[serde(rename = "for")]
-    pub versions_of: AffectedVersions,
+    pub(crate) versions_of: AffectedVersions,
     /// A one-sentence description of the defect.
     pub reason: String,
     /// URL of the upstream bug report or documentation.
@@ -64,7 +64,7 @@ pub struct ScenarioDeviationSpec {
     pub check: String,
     /// The affected client or server, and its versions.
     #[serde(rename = "for")]
-    pub versions_of: AffectedVersions,
+    pub(crate) versions_of: AffectedVersions,
     /// A one-sentence description of the defect.
     pub reason: String,
     /// URL of the upstream bug report or documentation.
@@ -82,7 +82,7 @@ pub struct ScenarioDeviationSpec {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "VersionsOf")]
-pub struct AffectedVersions {
+pub(crate) struct AffectedVersions {
     /// Name of a client library, as listed in worker manifests.
     pub client: Option<String>,
     /// The server that the version range applies to.
@@ -96,7 +96,7 @@ pub struct AffectedVersions {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ExpectFor")]
-pub struct VersionSpecificChecks {
+pub(crate) struct VersionSpecificChecks {
     /// Name of a client library, as listed in worker manifests.
     pub client: Option<String>,
     /// The server that the version range applies to.
@@ -140,21 +140,21 @@ impl From<&DeviationSpec> for ScenarioDeviationSpec {
 
 impl DeviationSpec {
     /// The compiled patterns of `scenarios`.
-    pub fn globs(&self) -> Globs {
+    pub(crate) fn globs(&self) -> Globs {
         Globs::new(self.scenarios.iter().map(String::as_str))
     }
 }
 
 impl AffectedVersions {
     /// The versioned component. `None` unless exactly one of `client` and `server` is set.
-    pub fn subject(&self) -> Option<PinSubject> {
+    pub(crate) fn subject(&self) -> Option<PinSubject> {
         subject(self.client.as_deref(), self.server)
     }
 }
 
 impl VersionSpecificChecks {
     /// The versioned component. `None` unless exactly one of `client` and `server` is set.
-    pub fn subject(&self) -> Option<PinSubject> {
+    pub(crate) fn subject(&self) -> Option<PinSubject> {
         subject(self.client.as_deref(), self.server)
     }
 }

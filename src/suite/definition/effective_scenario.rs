@@ -32,7 +32,7 @@ impl EffectiveScenario {
     }
 
     /// Merges each worker's `client_options` for the library of its role into its `options`.
-    pub fn with_client_options<'a>(
+    pub(crate) fn with_client_options<'a>(
         mut self,
         broker: BrokerKind,
         library_of: impl Fn(Role) -> &'a String,
@@ -54,7 +54,7 @@ impl EffectiveScenario {
 
     /// Applies a negative control's overrides. Everything else must stay the same, or a failed
     /// check would not show that the defect was caught.
-    pub fn with_overrides(mut self, overrides: &ControlOverrides) -> Self {
+    pub(crate) fn with_overrides(mut self, overrides: &ControlOverrides) -> Self {
         for (name, worker_overrides) in &overrides.workers {
             if let Some(worker) = self.workers.get_mut(name) {
                 override_worker(worker, worker_overrides);
@@ -87,7 +87,7 @@ impl EffectiveScenario {
     }
 
     /// Adds the checks, replacing existing checks of the same kind.
-    pub fn with_checks(mut self, checks: &[CheckSpec]) -> Self {
+    pub(crate) fn with_checks(mut self, checks: &[CheckSpec]) -> Self {
         let replaced: Vec<&str> = checks.iter().map(CheckSpec::name).collect();
         self.checks.retain(|check| !replaced.contains(&check.name()));
         self.checks.extend(checks.iter().cloned());

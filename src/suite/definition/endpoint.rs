@@ -20,7 +20,7 @@ pub(crate) const HEADER_PREFIX: &str = "header:";
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HttpEndpoint")]
-pub struct EndpointSpec {
+pub(crate) struct EndpointSpec {
     /// The name of the endpoint, unique within the scenario.
     pub(crate) name: String,
     /// The first entry whose route matches a request supplies its response.

@@ -9,7 +9,7 @@ use crate::spec::duration::DurationSpec;
 use crate::suite::model::Workload;
 
 /// The most events in a workload. Validation reports a larger one, so other code ignores the rest.
-pub const MAX_WORKLOAD_EVENTS: u32 = 9_999_999;
+pub(crate) const MAX_WORKLOAD_EVENTS: u32 = 9_999_999;
 
 /// A worker's exit code after the `crash` action (`docs/worker-protocol.md`, section 6.3).
 pub const CRASH_EXIT_CODE: i32 = 70;
@@ -20,11 +20,11 @@ pub const FATAL_EXIT_CODE: i32 = 1;
 /// matches, the worker's pattern processes the event.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct HandlerRule {
+pub(crate) struct HandlerRule {
     /// The events that the rule matches.
     pub of: EventSelector,
     /// The action to take on matching events.
-    pub does: HandlerAction,
+    pub(crate) does: HandlerAction,
     /// Applies only to the first N deliveries of each event to one process. Defaults to all.
     #[schemars(range(min = 1))]
     pub times: Option<u32>,
@@ -34,7 +34,7 @@ pub struct HandlerRule {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "Selection")]
-pub enum EventSelector {
+pub(crate) enum EventSelector {
     /// All events.
     All,
     /// Events listed in `workload.poison`.
@@ -55,7 +55,7 @@ pub enum EventSelector {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "Behaviour")]
-pub enum HandlerAction {
+pub(crate) enum HandlerAction {
     /// Processes the event with the worker's pattern, skipping any later rules.
     Ok,
     /// Fails with a transient, retryable error before any effect, and nacks the message.
@@ -88,7 +88,7 @@ pub enum HandlerAction {
 
 impl EventSelector {
     /// `None` for the sets that depend on faults, and not only on the workload.
-    pub fn from_event_set(set: EventSet) -> Option<Self> {
+    pub(crate) fn from_event_set(set: EventSet) -> Option<Self> {
         match set {
             EventSet::All => Some(Self::All),
             EventSet::Poison => Some(Self::Poison),
@@ -99,12 +99,12 @@ impl EventSelector {
         }
     }
 
-    pub fn matches_any_event(&self, workload: &Workload) -> bool {
+    pub(crate) fn matches_any_event(&self, workload: &Workload) -> bool {
         self.ordinals(workload, MAX_WORKLOAD_EVENTS).next().is_some()
     }
 
     /// The 1-based ordinals of the matching events among the workload's first `max_events`.
-    pub fn ordinals<'a>(
+    pub(crate) fn ordinals<'a>(
         &'a self,
         workload: &'a Workload,
         max_events: u32,
@@ -133,7 +133,7 @@ impl EventSelector {
     }
 
     /// Whether the event with this 1-based ordinal is selected.
-    pub fn matches(&self, ordinal: u32, workload: &Workload) -> bool {
+    pub(crate) fn matches(&self, ordinal: u32, workload: &Workload) -> bool {
         match self {
             Self::All => true,
             Self::Poison => workload.poison.contains(&ordinal),
@@ -147,7 +147,7 @@ impl EventSelector {
 }
 
 impl HandlerAction {
-    pub fn duration(self) -> Option<DurationSpec> {
+    pub(crate) fn duration(self) -> Option<DurationSpec> {
         match self {
             Self::Slow(duration) | Self::ReconsumeLater(duration) => Some(duration),
             _ => None,
@@ -155,12 +155,12 @@ impl HandlerAction {
     }
 
     /// Whether the handler fails without writing an effect.
-    pub fn fails(self) -> bool {
+    pub(crate) fn fails(self) -> bool {
         matches!(self, Self::Fail | Self::FailForGood | Self::Undecodable)
     }
 
     /// The capability that the client needs for this action.
-    pub fn required_capability(self, broker: BrokerKind) -> Option<&'static str> {
+    pub(crate) fn required_capability(self, broker: BrokerKind) -> Option<&'static str> {
         match (self, broker) {
             (Self::Nack | Self::NackFirst, _) => Some("negative_ack"),
             (Self::AckCumulative, BrokerKind::Pulsar) => Some("cumulative_ack"),
@@ -170,7 +170,7 @@ impl HandlerAction {
     }
 
     /// Converts a multiple of the ack timeout to milliseconds, if that timeout is known.
-    pub fn with_absolute_duration(self, ack_timeout_ms: Option<u64>) -> Self {
+    pub(crate) fn with_absolute_duration(self, ack_timeout_ms: Option<u64>) -> Self {
         let absolute = |duration: DurationSpec| {
             duration.to_millis(ack_timeout_ms).map_or(duration, DurationSpec::Ms)
         };
@@ -184,7 +184,7 @@ impl HandlerAction {
 
 /// The first matching rule of each event, in workload order. It loops over the rules only once,
 /// because a search per event would take seconds with many rules and events.
-pub fn first_rule_per_event<'a>(
+pub(crate) fn first_rule_per_event<'a>(
     rules: impl IntoIterator<Item = &'a HandlerRule>,
     workload: &Workload,
 ) -> Vec<Option<&'a HandlerRule>> {
@@ -198,7 +198,7 @@ pub fn first_rule_per_event<'a>(
 }
 
 /// The rules that match the event with this 1-based ordinal, in order.
-pub fn rules_matching_event<'a>(
+pub(crate) fn rules_matching_event<'a>(
     rules: &'a [HandlerRule],
     ordinal: u32,
     workload: &'a Workload,

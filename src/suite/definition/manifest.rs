@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::releases;
-pub use super::releases::ClientReleases;
+pub(crate) use super::releases::ClientReleases;
 use super::variant::version_placeholder;
 use super::vary::{self, VarySpec};
 use crate::names::{BrokerKind, Role};
@@ -87,18 +87,18 @@ pub struct WorkerManifest {
 
 impl WorkerManifest {
     /// The names of the worker's client libraries.
-    pub fn libraries(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn libraries(&self) -> impl Iterator<Item = &str> {
         self.clients.values().map(|client| client.library.as_str())
     }
 
     /// Only the application and relay roles are optional. They need a pattern in `patterns`.
-    pub fn supports_role(&self, role: Role) -> bool {
+    pub(crate) fn supports_role(&self, role: Role) -> bool {
         let is_for_role = |name: &String| OPTIONAL_PATTERNS.contains(&(name.as_str(), role));
         !matches!(role, Role::Application | Role::Relay) || self.patterns.iter().any(is_for_role)
     }
 
     /// The first of these patterns that the worker does not implement, though it supports the role.
-    pub fn missing_pattern<'a>(
+    pub(crate) fn missing_pattern<'a>(
         &self,
         mut patterns: impl Iterator<Item = &'a String>,
     ) -> Option<MissingCapability> {
@@ -137,7 +137,7 @@ pub struct Toolchain {
     pub name: String,
     /// Command that succeeds if the toolchain is installed.
     #[schemars(length(min = 1))]
-    pub probe: Vec<String>,
+    pub(crate) probe: Vec<String>,
 }
 
 /// How to build the worker.
@@ -153,11 +153,11 @@ pub struct BuildSpec {
     #[schemars(with = "BTreeMap<String, Scalar>")]
     pub env: BTreeMap<String, String>,
     /// Path of the build artifact. `{target}` is the build output directory.
-    pub artifact: String,
+    pub(crate) artifact: String,
     /// Command that runs once after the artifact is installed at `{artifact}`. Files that it
     /// creates in that directory become part of the artifact.
     #[serde(default)]
-    pub warm_up: Vec<String>,
+    pub(crate) warm_up: Vec<String>,
 }
 
 /// A client library used by the worker.
@@ -166,7 +166,7 @@ pub struct BuildSpec {
 pub struct ClientManifest {
     /// The library's name in cell ids.
     #[schemars(with = "SafeName")]
-    pub library: String,
+    pub(crate) library: String,
     /// The version that the worker must report in its `hello` message.
     #[schemars(with = "Version")]
     pub version: String,
@@ -185,9 +185,9 @@ pub struct ClientManifest {
     #[serde(default)]
     pub others: Vec<OtherVersion>,
     /// Lets `--pin` select any published version in a range, or a local build.
-    pub releases: Option<ClientReleases>,
+    pub(crate) releases: Option<ClientReleases>,
     /// The calls and option values that `chaos --vary` draws from.
-    pub vary: Option<VarySpec>,
+    pub(crate) vary: Option<VarySpec>,
 }
 
 /// An alternative version of a client library.

@@ -21,8 +21,8 @@ use crate::suite::schema::{
     CapabilityName, ClauseId, Id, Keyed, OptionOverride, PatternName, SafeName, Scalar, ScenarioId,
 };
 use crate::suite::vocabulary::{RECORD_LOCK_SETTING, STANDALONE_ZOOKEEPER};
-pub use crate::suite::workload::{RawPayload, RepeatPayload, RepeatPublish, Workload};
-pub use crate::suite::workload_subset::WorkloadSubset;
+pub use crate::suite::workload::{RepeatPayload, RepeatPublish, Workload};
+pub(crate) use crate::suite::workload_subset::WorkloadSubset;
 
 /// A suite file: scenarios that test one property.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -36,11 +36,11 @@ pub struct SuiteFile {
     /// Fragments files, relative to this file. Their anchors become available here.
     #[serde(default)]
     #[schemars(with = "Vec<String>")]
-    pub include: Vec<FragmentsFile>,
+    pub(crate) include: Vec<FragmentsFile>,
     /// Variables shared by all scenarios in this file.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, Scalar>")]
-    pub vars: BTreeMap<String, String>,
+    pub(crate) vars: BTreeMap<String, String>,
     /// The scenarios in this suite.
     #[schemars(with = "Vec<Scenario>")]
     pub scenarios: Vec<Spanned<Scenario>>,
@@ -63,7 +63,7 @@ pub struct Scenario {
     pub id: Spanned<String>,
     /// A one-line title, shown in tables.
     #[schemars(length(min = 1))]
-    pub title: String,
+    pub(crate) title: String,
     /// A description of the scenario, shown in reports.
     #[schemars(length(min = 1))]
     pub about: String,
@@ -71,7 +71,7 @@ pub struct Scenario {
     #[schemars(with = "Vec<ClauseId>")]
     pub clauses: Vec<Spanned<String>>,
     /// The level, used by profiles, filters and conformance reports. It does not affect verdicts.
-    pub level: Level,
+    pub(crate) level: Level,
     /// The brokers to run on. Each gets its own cell.
     pub brokers: Vec<BrokerKind>,
     /// Required client capabilities. If the client lacks one, the cell is unsupported.
@@ -110,18 +110,18 @@ pub struct Scenario {
     pub known: Vec<ScenarioDeviationSpec>,
     /// Alternative checks for specific client or server versions.
     #[serde(default)]
-    pub expect_for: Vec<VersionSpecificChecks>,
+    pub(crate) expect_for: Vec<VersionSpecificChecks>,
     /// Variables substituted for `${name}` in this scenario. They override file-level variables.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, Scalar>")]
-    pub vars: BTreeMap<String, String>,
+    pub(crate) vars: BTreeMap<String, String>,
     /// Matrix axes. Each combination of values generates a separate scenario.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, Vec<Scalar>>")]
-    pub matrix: BTreeMap<String, Vec<String>>,
+    pub(crate) matrix: BTreeMap<String, Vec<String>>,
     /// The matrix combination that generated this scenario. The loader sets it.
     #[serde(skip)]
-    pub combination: Option<Combination>,
+    pub(crate) combination: Option<Combination>,
 }
 
 /// Topics, consumer groups and subscriptions.
@@ -164,23 +164,23 @@ pub struct Topology {
 
 impl Topology {
     /// Whether the runner creates the DLQ topic during provisioning.
-    pub fn creates_dlq_topic(&self) -> bool {
+    pub(crate) fn creates_dlq_topic(&self) -> bool {
         self.dead_letter.as_ref().is_some_and(|dlq| dlq.topic == ResourcePresence::Created)
     }
 
-    pub fn dead_letter_partitions(&self) -> u32 {
+    pub(crate) fn dead_letter_partitions(&self) -> u32 {
         self.dead_letter.as_ref().and_then(|dlq| dlq.partitions).unwrap_or(self.partitions)
     }
 
     /// Whether the worker consumes from a Kafka share group.
-    pub fn uses_share_group(&self, worker: &WorkerSpec) -> bool {
+    pub(crate) fn uses_share_group(&self, worker: &WorkerSpec) -> bool {
         let subscription = self.destination_of(worker).map(|destination| destination.subscription);
         worker.role == Role::Consumer && subscription == Some(SubscriptionType::ShareGroup)
     }
 
     /// The record lock duration of the worker's share group. `None` if the worker is not in a share
     /// group, or the setting is not a number.
-    pub fn record_lock_ms(&self, worker: &WorkerSpec) -> Option<u64> {
+    pub(crate) fn record_lock_ms(&self, worker: &WorkerSpec) -> Option<u64> {
         if !self.uses_share_group(worker) {
             return None;
         }
@@ -194,7 +194,7 @@ impl Topology {
     }
 
     /// Whether Pulsar's transaction coordinator is enabled.
-    pub fn has_transaction_coordinator(&self) -> bool {
+    pub(crate) fn has_transaction_coordinator(&self) -> bool {
         self.server.get(&BrokerKind::Pulsar).is_some_and(enables_transaction_coordinator)
     }
 
@@ -206,13 +206,13 @@ impl Topology {
     }
 
     /// The unit's Kafka topic configs or Pulsar namespace policies.
-    pub fn settings_of(&self, broker: BrokerKind) -> impl Iterator<Item = (&str, &str)> {
+    pub(crate) fn settings_of(&self, broker: BrokerKind) -> impl Iterator<Item = (&str, &str)> {
         let settings = self.settings.get(&broker).into_iter().flatten();
         settings.map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
     /// Whether the Kafka topics use log compaction, which may remove older messages at any time.
-    pub fn is_compacted(&self) -> bool {
+    pub(crate) fn is_compacted(&self) -> bool {
         self.settings_of(BrokerKind::Kafka).any(|(name, value)| {
             name == "cleanup.policy" && value.split(',').any(|policy| policy.trim() == "compact")
         })
@@ -220,7 +220,7 @@ impl Topology {
 }
 
 /// Whether these Pulsar settings enable the transaction coordinator, which is off by default.
-pub fn enables_transaction_coordinator(settings: &BTreeMap<String, String>) -> bool {
+pub(crate) fn enables_transaction_coordinator(settings: &BTreeMap<String, String>) -> bool {
     settings.get("transactionCoordinatorEnabled").is_some_and(|value| value == "true")
 }
 
@@ -231,11 +231,11 @@ pub fn enables_transaction_coordinator(settings: &BTreeMap<String, String>) -> b
 #[schemars(rename = "ProviderSpec")]
 pub struct PaymentProviderSpec {
     /// Events whose first charge succeeds without a response. All other requests get a response.
-    pub silent: Option<EventSelector>,
+    pub(crate) silent: Option<EventSelector>,
     /// Events whose first charge is applied late: after the caller has timed out and one status
     /// lookup has found no charge.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub late: Option<EventSelector>,
+    pub(crate) late: Option<EventSelector>,
 }
 
 /// A subscription or consumer group.
@@ -307,7 +307,7 @@ pub struct WorkerSpec {
     pub role: Role,
     /// The processing pattern, for example `inbox`. Producers do not need one.
     #[schemars(with = "Option<PatternName>")]
-    pub pattern: Option<String>,
+    pub(crate) pattern: Option<String>,
     /// An unmodified (black-box) consumer to run instead of a worker with a `pattern`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program: Option<ProgramSpec>,
@@ -330,14 +330,14 @@ pub struct WorkerSpec {
     /// `null` removes an option that the library does not support.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<SafeName, BTreeMap<String, OptionOverride>>")]
-    pub client_options: BTreeMap<String, BTreeMap<String, Option<String>>>,
+    pub(crate) client_options: BTreeMap<String, BTreeMap<String, Option<String>>>,
     /// Rules that override the pattern for selected events. To model a bug fix, start another
     /// worker without the rule.
     #[serde(default)]
-    pub handler: Vec<HandlerRule>,
+    pub(crate) handler: Vec<HandlerRule>,
     /// The subset of the workload that a producer publishes or an application handles. Defaults to
     /// the whole workload.
-    pub publishes: Option<WorkloadSubset>,
+    pub(crate) publishes: Option<WorkloadSubset>,
     /// The application whose outbox this worker writes to or relays. Defaults to the application
     /// itself or, for a relay, the only application.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -346,7 +346,7 @@ pub struct WorkerSpec {
     /// The consumer's DLQ policy. If omitted, the consumer never publishes to the DLQ.
     pub dead_letter: Option<DeadLetterSpec>,
     /// DLQ redrive settings. Required for redrivers and not allowed for other roles.
-    pub redrive: Option<RedriveSpec>,
+    pub(crate) redrive: Option<RedriveSpec>,
 }
 
 pub(crate) fn one() -> u32 {
@@ -361,12 +361,12 @@ pub(crate) fn is_one(number: &u32) -> bool {
 
 impl WorkerSpec {
     /// Whether a handler rule makes the worker exit.
-    pub fn may_crash(&self) -> bool {
+    pub(crate) fn may_crash(&self) -> bool {
         self.handler.iter().any(|rule| rule.does == HandlerAction::Crash)
     }
 
     /// Whether a handler rule sends events to the client's retry topic.
-    pub fn uses_retry_topic(&self) -> bool {
+    pub(crate) fn uses_retry_topic(&self) -> bool {
         self.handler.iter().any(|rule| matches!(rule.does, HandlerAction::ReconsumeLater(_)))
     }
 }
@@ -379,9 +379,9 @@ pub struct DeadLetterSpec {
     pub mode: DeadLetterMode,
     /// Number of deliveries to the handler before a message goes to the DLQ.
     #[schemars(range(min = 1, max = 1000))]
-    pub max_deliveries: u32,
+    pub(crate) max_deliveries: u32,
     /// The action to take when a DLQ publish fails.
-    pub on_failure: OnDeadLetterFailure,
+    pub(crate) on_failure: OnDeadLetterFailure,
 }
 
 /// How DLQ messages are published.
@@ -399,7 +399,7 @@ pub enum DeadLetterMode {
 /// The action that a consumer takes when a DLQ publish fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub enum OnDeadLetterFailure {
+pub(crate) enum OnDeadLetterFailure {
     /// Leaves the source message unacknowledged, so it is redelivered.
     Retry,
     /// Deliberately faulty: logs the failure and acknowledges the source message.
@@ -409,13 +409,13 @@ pub enum OnDeadLetterFailure {
 /// DLQ redrive settings.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct RedriveSpec {
+pub(crate) struct RedriveSpec {
     /// Size of the canary batch, whose effects are verified before the rest is redriven.
     #[schemars(range(min = 1, max = 100_000))]
-    pub pilot: u32,
+    pub(crate) pilot: u32,
     /// Messages to redrive per second after the canary batch.
     #[schemars(range(min = 1, max = 100_000))]
-    pub rate_per_s: u32,
+    pub(crate) rate_per_s: u32,
 }
 
 /// A scenario phase: starts workers, waits for a condition, then stops workers.
@@ -475,7 +475,7 @@ pub enum PhaseEndCondition {
 
 impl PhaseEndCondition {
     /// Whether the phase also waits until every fault that a worker triggers has finished.
-    pub fn awaits_faults(&self) -> bool {
+    pub(crate) fn awaits_faults(&self) -> bool {
         matches!(self, Self::Drained | Self::Redriven | Self::Acknowledged(_) | Self::FaultsDone)
     }
 }

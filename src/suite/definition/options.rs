@@ -18,7 +18,7 @@ const PRODUCER_PREFIX: &str = "producer.";
 pub struct ClientOptions {
     /// Options for both consumers and producers.
     #[serde(default)]
-    pub either: BTreeMap<String, AllowedValues>,
+    pub(crate) either: BTreeMap<String, AllowedValues>,
     /// Consumer options.
     #[serde(default)]
     pub consumer: BTreeMap<String, AllowedValues>,
@@ -40,11 +40,11 @@ impl AllowedValues {
     }
 
     /// A description for error messages and help.
-    pub fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         self.alternatives().map(describe_alternative).collect::<Vec<_>>().join(", ")
     }
 
-    pub fn allows(&self, value: &str) -> bool {
+    pub(crate) fn allows(&self, value: &str) -> bool {
         self.alternatives().any(|alternative| match alternative.strip_suffix(',') {
             Some(element) => value.split(',').all(|part| matches_alternative(element, part.trim())),
             None => matches_alternative(alternative, value),
@@ -80,7 +80,7 @@ fn matches_alternative(alternative: &str, value: &str) -> bool {
 
 impl ClientOptions {
     /// `None` if a worker in this role has no such option.
-    pub fn allowed_values(
+    pub(crate) fn allowed_values(
         &self,
         broker: BrokerKind,
         role: Role,
@@ -142,7 +142,7 @@ pub const WORKER_OPTIONS: &[(&str, &str, &[Role])] = &[
 ];
 
 /// The allowed values and the roles of an option in `WORKER_OPTIONS`.
-pub fn find_worker_option(name: &str) -> Option<(AllowedValues, &'static [Role])> {
+pub(crate) fn find_worker_option(name: &str) -> Option<(AllowedValues, &'static [Role])> {
     let (_, values, roles) = WORKER_OPTIONS.iter().find(|(option, ..)| *option == name)?;
     Some((AllowedValues::new(values), roles))
 }

@@ -4,7 +4,7 @@ use crate::names::Role;
 use crate::suite::model::WorkerSpec;
 
 /// The names of the workers in the application role. Each has its own outbox.
-pub fn applications<'a>(
+pub(crate) fn applications<'a>(
     workers: impl IntoIterator<Item = (&'a String, &'a WorkerSpec)>,
 ) -> impl Iterator<Item = &'a str> {
     let workers = workers.into_iter().filter(|(_, spec)| spec.role == Role::Application);
@@ -13,7 +13,7 @@ pub fn applications<'a>(
 
 /// The application whose outbox the worker uses. The default is the worker itself if it is an
 /// application, and the only application if it is a relay.
-pub fn outbox_owner<'a>(
+pub(crate) fn outbox_owner<'a>(
     name: &'a str,
     spec: &'a WorkerSpec,
     mut applications: impl Iterator<Item = &'a str>,

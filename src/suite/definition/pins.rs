@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_saphyr::Spanned;
 
-pub use super::server_image::ServerImage;
+pub(crate) use super::server_image::ServerImage;
 use super::server_pin;
 use crate::names::{Level, ServerKind};
 use crate::spec::swap::ServerUpgradePath;
@@ -44,24 +44,24 @@ pub struct PinsFile {
     /// regardless of the selected pin set.
     #[serde(default)]
     #[schemars(with = "Vec<ClientUpgradePath>")]
-    pub client_paths: Vec<Spanned<ClientUpgradePath>>,
+    pub(crate) client_paths: Vec<Spanned<ClientUpgradePath>>,
     /// Server images to use instead of the upstream ones, such as a vendor's distribution.
     #[serde(default)]
-    pub images: Vec<ServerImage>,
+    pub(crate) images: Vec<ServerImage>,
     /// The brokers' own configuration files, relative to this file. A second file for the same
     /// broker is for the new version of an upgrade. `--server-config` replaces them.
     #[serde(default)]
-    pub server_config: Vec<String>,
+    pub(crate) server_config: Vec<String>,
 }
 
 /// An upgrade path between two versions of a client library that run in parallel.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ClientPath")]
-pub struct ClientUpgradePath {
+pub(crate) struct ClientUpgradePath {
     /// Name of the library, as listed in worker manifests.
     #[schemars(with = "SafeName")]
-    pub library: String,
+    pub(crate) library: String,
     /// The version to upgrade from.
     #[schemars(with = "Version")]
     pub from: String,
@@ -113,7 +113,7 @@ const MAX_PIN_BYTES: usize = 60;
 
 /// Whether the string is a valid pin: one to four dotted numbers (`17`, `4.2`, `4.3.1`), with an
 /// optional suffix such as `-rc1`.
-pub fn is_pin(text: &str) -> bool {
+pub(crate) fn is_pin(text: &str) -> bool {
     let (numbers, suffix) = match text.split_once('-') {
         Some((numbers, suffix)) => (numbers, Some(suffix)),
         None => (text, None),
@@ -130,21 +130,21 @@ pub fn is_pin(text: &str) -> bool {
 
 /// A set of globs, which matches an id if any of them does.
 #[derive(Debug, Clone)]
-pub struct Globs(Vec<GlobMatcher>);
+pub(crate) struct Globs(Vec<GlobMatcher>);
 
 impl Globs {
     /// Skips invalid patterns, because validation reports them.
-    pub fn new<'a>(patterns: impl IntoIterator<Item = &'a str>) -> Self {
+    pub(crate) fn new<'a>(patterns: impl IntoIterator<Item = &'a str>) -> Self {
         Self(patterns.into_iter().filter_map(|pattern| compile_glob(pattern).ok()).collect())
     }
 
-    pub fn is_match(&self, id: &str) -> bool {
+    pub(crate) fn is_match(&self, id: &str) -> bool {
         self.0.iter().any(|matcher| matcher.is_match(id))
     }
 }
 
 /// Compiles a glob over scenario or cell ids. `*` also matches `/`, so `*` alone selects all ids.
-pub fn compile_glob(pattern: &str) -> Result<GlobMatcher, String> {
+pub(crate) fn compile_glob(pattern: &str) -> Result<GlobMatcher, String> {
     if pattern.len() > MAX_GLOB_BYTES {
         return Err(format!("longer than {MAX_GLOB_BYTES} characters"));
     }

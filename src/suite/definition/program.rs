@@ -9,12 +9,11 @@ use base64::engine::general_purpose::STANDARD;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub use super::compose::ComposeSpec;
+pub(crate) use super::compose::ComposeSpec;
 use super::deployment::Deployment;
 use super::endpoint::EndpointSpec;
 use super::id_location::IdLocation;
 use super::pipeline::Subscription;
-pub use super::template::EVENT_ID_PLACEHOLDERS;
 use crate::suite::schema::Scalar;
 use crate::user_file::{self, FileKind};
 
@@ -35,7 +34,7 @@ pub struct ProgramSpec {
     pub command: Vec<String>,
     /// Directory in which `command` and `migrate` start, instead of the working directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub directory: Option<String>,
+    pub(crate) directory: Option<String>,
     /// Environment variables to set in addition to `BROKER`, `TOPIC`, `GROUP`, `DLQ`,
     /// `DATABASE_URL` and the standard PostgreSQL client variables.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -43,11 +42,11 @@ pub struct ProgramSpec {
     pub env: BTreeMap<String, String>,
     /// Default variables that the program does not get, such as `TOPIC`, or `all`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub unset_env: Vec<String>,
+    pub(crate) unset_env: Vec<String>,
     /// Starts a `java -jar` command on the host from an extracted jar with a class archive, which
     /// are cached. If that fails, the command starts as written.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub fast_start: bool,
+    pub(crate) fast_start: bool,
     /// SQL file, plain `pg_dump` file or migrations folder, relative to the working directory.
     /// Separate several with commas. Omit it if `migrate` or the program itself creates the tables.
     #[serde(default)]
@@ -64,55 +63,55 @@ pub struct ProgramSpec {
     pub message: Option<String>,
     /// Messages with their own key, headers or value, used for the events in rotation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub samples: Vec<SampleMessage>,
+    pub(crate) samples: Vec<SampleMessage>,
     /// JSON file with a list of `samples` that is too large for a suite, relative to the working
     /// directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub samples_file: Option<String>,
+    pub(crate) samples_file: Option<String>,
     /// `METHOD URL` of the HTTP request in which each message is sent, instead of being published.
     /// The host is the program's Compose service, or else `localhost`. It needs the `state` check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub request: Option<String>,
+    pub(crate) request: Option<String>,
     /// Headers of every HTTP request. They take the placeholders of `message`, `{env:NAME}` and
     /// `{http:NAME}`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, Scalar>")]
-    pub request_headers: BTreeMap<String, String>,
+    pub(crate) request_headers: BTreeMap<String, String>,
     /// Repeats a `request` that gets no response, or status 408, 425, 429 or 5xx.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub retry_requests: bool,
+    pub(crate) retry_requests: bool,
     /// Requests that are sent once before the first event, each as `METHOD URL [BODY]`. Later
     /// requests can use a field of a JSON response as `{setup:FIELD}`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub setup_requests: Vec<String>,
+    pub(crate) setup_requests: Vec<String>,
     /// Requests that are sent after every start of their service, each as `METHOD URL [BODY]`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub start_requests: Vec<String>,
+    pub(crate) start_requests: Vec<String>,
     /// Avro or Protobuf schemas, each as `[TOPIC=]FILE[#MESSAGE]`. JSON messages are encoded with
     /// them, and outputs decoded. One without a topic applies to all other input topics.
     /// `json:FILE` and `string` are Pulsar's JSON and string schemas.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub message_schemas: Vec<String>,
+    pub(crate) message_schemas: Vec<String>,
     /// URL of a schema registry for Kafka. Messages then use the Confluent wire format, and
     /// `{registry}` is substituted like `{broker}`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub registry: Option<String>,
+    pub(crate) registry: Option<String>,
     /// Subjects under which the schemas are registered, each as `[TOPIC=]SUBJECT`. One without a
     /// topic applies to all other input topics. Defaults to `TOPIC-value`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub registry_subjects: Vec<String>,
+    pub(crate) registry_subjects: Vec<String>,
     /// Payload template for the events in `workload.poison`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub poison: Option<String>,
     /// Container image to run on the host network. It must be present on the engine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub image: Option<String>,
+    pub(crate) image: Option<String>,
     /// Compose service to run. `command` replaces its command, and `env` overrides its variables.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub compose: Option<ComposeSpec>,
+    pub(crate) compose: Option<ComposeSpec>,
     /// Command that migrates the database, after `schema` and before the program starts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub migrate: Vec<String>,
+    pub(crate) migrate: Vec<String>,
     /// Names of the input topics. A message goes to the first, unless its sample names another.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub topics: Vec<String>,
@@ -122,10 +121,10 @@ pub struct ProgramSpec {
     pub group: Option<String>,
     /// Name of the DLQ topic, such as `orders.DLT` or `{topic}-{group}-DLQ`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub dlq: Option<String>,
+    pub(crate) dlq: Option<String>,
     /// Name of a retry topic that the program consumes with the same group or subscription.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub retry_topic: Option<String>,
+    pub(crate) retry_topic: Option<String>,
     /// Topics that the program publishes to. The `state` check compares their messages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outputs: Vec<String>,
@@ -136,38 +135,38 @@ pub struct ProgramSpec {
     /// Commands that print the state of other stores as JSON Lines, by name. They run on the host,
     /// and the `state` check compares their rows.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub probes: BTreeMap<String, Vec<String>>,
+    pub(crate) probes: BTreeMap<String, Vec<String>>,
     /// Command that empties the stores of the `probes` before each unit, and before `migrate`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reset: Vec<String>,
     /// Recording endpoints that replace the HTTP APIs that the program calls. The `state` check
     /// compares their effects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub http: Vec<EndpointSpec>,
+    pub(crate) http: Vec<EndpointSpec>,
     /// Addresses outside the run to which its commands may connect, each as `HOST:PORT`, `HOST`,
     /// `*.DOMAIN` or the path of a socket. All others are refused, unless one entry is `any`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub reach: Vec<String>,
+    pub(crate) reach: Vec<String>,
     /// Addresses that get no effect of an event, such as those of telemetry. They are refused, but
     /// do not prevent a verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub ignore_addresses: Vec<String>,
+    pub(crate) ignore_addresses: Vec<String>,
     /// Fixed port at which the program expects the broker on localhost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub broker_port: Option<u16>,
+    pub(crate) broker_port: Option<u16>,
     /// Fixed port at which the program expects PostgreSQL on localhost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub database_port: Option<u16>,
+    pub(crate) database_port: Option<u16>,
     /// Fixed name of the database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub database_name: Option<String>,
+    pub(crate) database_name: Option<String>,
     /// Fixed database user. Set its password as `PGPASSWORD` in `env`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub database_user: Option<String>,
+    pub(crate) database_user: Option<String>,
     /// Never runs two units of this program at once. A fixed listening port is detected without
     /// this if the scenario has the `state` check.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub single_instance: bool,
+    pub(crate) single_instance: bool,
     /// Holds back deliveries until the first producer has finished, so that the consumer fetches
     /// its events from all partitions at once.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -175,18 +174,18 @@ pub struct ProgramSpec {
     /// Seconds within which the program gives up a publish. `until: dead_letter_refused` waits at
     /// most this long. Defaults to 70.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub publish_timeout_s: Option<u16>,
+    pub(crate) publish_timeout_s: Option<u16>,
     /// Set by `try --against`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
-    pub deployment: Option<Deployment>,
+    pub(crate) deployment: Option<Deployment>,
     /// Set by the planner: identifies the messages and `env` as written, with literal secrets.
     #[serde(skip)]
-    pub written_inputs: Option<String>,
+    pub(crate) written_inputs: Option<String>,
     /// Set by the planner: identifies the commands as written, if they had literal secrets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
-    pub written_arguments: Option<String>,
+    pub(crate) written_arguments: Option<String>,
 }
 
 pub(crate) const DEFAULT_PUBLISH_TIMEOUT_S: u16 = 70;
@@ -195,7 +194,7 @@ pub(crate) const DEFAULT_PUBLISH_TIMEOUT_S: u16 = 70;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Sample")]
-pub struct SampleMessage {
+pub(crate) struct SampleMessage {
     /// Message key. Defaults to `{key}`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) key: Option<String>,
@@ -396,7 +395,7 @@ pub(crate) fn is_topic_name(name: &str) -> bool {
 }
 
 /// Replaces each `{name}` with its value. A name without a value stays as it is.
-pub fn fill_placeholders(template: &str, values: &[(&str, &str)]) -> String {
+pub(crate) fn fill_placeholders(template: &str, values: &[(&str, &str)]) -> String {
     let mut output = String::new();
     let mut rest = template;
     while let Some((before_brace, after_brace)) = rest.split_once('{') {

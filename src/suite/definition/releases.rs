@@ -18,7 +18,7 @@ use crate::suite::vocabulary::{is_safe_name, is_url};
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Releases")]
-pub struct ClientReleases {
+pub(crate) struct ClientReleases {
     /// The range of client versions that the worker supports, such as `>=3.0`.
     #[schemars(with = "String")]
     pub(crate) versions: VersionRange,

@@ -16,7 +16,7 @@ use crate::suite::validation::location::Location;
 /// The image for one version of a server. Omitted keys have the values of the upstream image.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct ServerImage {
+pub(crate) struct ServerImage {
     /// The server that the image provides.
     pub(crate) server: ServerKind,
     /// The pin that selects this image. Add a label, as in `4.3.1-acme`, to keep the upstream image

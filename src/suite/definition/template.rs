@@ -2,7 +2,7 @@
 //! braces are text.
 
 /// The message placeholders for the event id: as a string, an integer and a UUID.
-pub const EVENT_ID_PLACEHOLDERS: [&str; 3] = ["event", "integer", "uuid"];
+pub(crate) const EVENT_ID_PLACEHOLDERS: [&str; 3] = ["event", "integer", "uuid"];
 /// Those for the time: in RFC 3339, and as milliseconds and seconds since 1970.
 pub(crate) const TIME_PLACEHOLDERS: [&str; 3] = ["now", "now_ms", "now_s"];
 pub(crate) const MESSAGE_PLACEHOLDERS: [&str; 8] =

@@ -28,7 +28,7 @@ type Options = BTreeMap<String, String>;
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Vary")]
-pub struct VarySpec {
+pub(crate) struct VarySpec {
     /// The client's calls, besides opening, closing, `send`, `receive`, and `ack` or `commit`.
     #[serde(default)]
     pub(crate) calls: Vec<Action>,

@@ -13,7 +13,7 @@ const MAX_PARTS: usize = 4;
 type VersionNumbers = [u64; MAX_PARTS];
 
 /// Help text for an invalid range.
-pub const RANGE_HELP: &str = "use a quoted range such as `<6.10`, `>=4.1, <4.3` or `<=4.2` \
+pub(crate) const RANGE_HELP: &str = "use a quoted range such as `<6.10`, `>=4.1, <4.3` or `<=4.2` \
                               (includes all 4.2.x), or a single version or release line such as \
                               `17`";
 
@@ -29,7 +29,7 @@ pub struct VersionRange {
 
 /// How many of the versions that a pin matches are in a range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RangeCoverage {
+pub(crate) enum RangeCoverage {
     All,
     /// Possible only if the pin is a major version or a release line.
     Part,
@@ -54,7 +54,7 @@ impl VersionRange {
     }
 
     /// A pin with one number stands for that whole major version, and any other for one version.
-    pub fn coverage_of(&self, pin: &str) -> RangeCoverage {
+    pub(crate) fn coverage_of(&self, pin: &str) -> RangeCoverage {
         let Some(pin_start) = parse_leading_numbers(pin) else { return RangeCoverage::Nothing };
         let part_count = if pin.contains('.') { MAX_PARTS } else { 1 };
         let pin_end = next_version(pin_start, part_count);
@@ -74,7 +74,7 @@ impl VersionRange {
     }
 
     /// Whether some version is in both ranges.
-    pub fn overlaps(&self, other: &Self) -> bool {
+    pub(crate) fn overlaps(&self, other: &Self) -> bool {
         let start = self.start.max(other.start);
         is_before(start, self.end) && is_before(start, other.end)
     }

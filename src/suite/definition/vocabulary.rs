@@ -3,16 +3,16 @@
 
 use crate::checks::CheckSpec;
 use crate::names::syntax::MAX_NAME_LENGTH;
-pub use crate::names::syntax::{is_image_reference, is_safe_name};
+pub(crate) use crate::names::syntax::{is_image_reference, is_safe_name};
 use crate::names::{BrokerKind, EventSet, Role};
 use crate::spec::script;
 use crate::suite::model::SubscriptionType;
 
 /// The consumer pattern that uses no database, and so is not given one.
-pub const PATTERN_WITHOUT_DATABASE: &str = "announce-without-effect";
+pub(crate) const PATTERN_WITHOUT_DATABASE: &str = "announce-without-effect";
 
 /// Patterns that every reference worker has, by role (`docs/worker-protocol.md`).
-pub const PATTERNS: &[(&str, Role)] = &[
+pub(crate) const PATTERNS: &[(&str, Role)] = &[
     ("inbox", Role::Consumer),
     ("inbox-before", Role::Consumer),
     ("inbox-after", Role::Consumer),
@@ -30,7 +30,7 @@ pub const PATTERNS: &[(&str, Role)] = &[
 ];
 
 /// Patterns that a worker has only if its manifest lists them in `patterns`.
-pub const OPTIONAL_PATTERNS: &[(&str, Role)] = &[
+pub(crate) const OPTIONAL_PATTERNS: &[(&str, Role)] = &[
     ("limited-issue", Role::Consumer),
     ("read-then-issue", Role::Consumer),
     ("issue-without-inbox", Role::Consumer),
@@ -149,7 +149,7 @@ impl SubscriptionType {
 }
 
 /// Whether the capability applies to this broker. Its clients never need any other.
-pub fn capability_applies_to(capability: &str, broker: BrokerKind) -> bool {
+pub(crate) fn capability_applies_to(capability: &str, broker: BrokerKind) -> bool {
     CAPABILITIES.iter().any(|(name, brokers)| *name == capability && brokers.contains(&broker))
 }
 
@@ -158,7 +158,7 @@ pub fn capability_applies_to(capability: &str, broker: BrokerKind) -> bool {
 pub(crate) const STANDALONE_ZOOKEEPER: (&str, &str) = ("standalone.metadataStore", "zookeeper");
 
 /// Version of the delivery contract. Increase it when a clause is added, removed or changed.
-pub const CONTRACT_VERSION: u32 = 1;
+pub(crate) const CONTRACT_VERSION: u32 = 1;
 
 /// Clauses of the delivery contract.
 pub const CLAUSES: &[&str] = &[
@@ -171,7 +171,7 @@ pub const CLAUSES: &[&str] = &[
 ];
 
 /// The events that a check examines, if it has an `of` key.
-pub fn event_set_of_check(spec: &CheckSpec) -> Option<EventSet> {
+pub(crate) fn event_set_of_check(spec: &CheckSpec) -> Option<EventSet> {
     match spec {
         CheckSpec::Effects(spec) => Some(spec.of),
         CheckSpec::Deliveries(spec) => Some(spec.of),
@@ -217,7 +217,7 @@ pub fn event_set_of_check(spec: &CheckSpec) -> Option<EventSet> {
 }
 
 /// The name of the client option that sets the ack timeout.
-pub fn ack_timeout_option(broker: BrokerKind) -> &'static str {
+pub(crate) fn ack_timeout_option(broker: BrokerKind) -> &'static str {
     match broker {
         BrokerKind::Pulsar => "ack_timeout_ms",
         BrokerKind::Kafka => "max.poll.interval.ms",
@@ -225,11 +225,11 @@ pub fn ack_timeout_option(broker: BrokerKind) -> &'static str {
 }
 
 /// The share group config that limits processing time, and its default in Kafka 4.3.1.
-pub const RECORD_LOCK_SETTING: (&str, u64) = ("share.record.lock.duration.ms", 30_000);
+pub(crate) const RECORD_LOCK_SETTING: (&str, u64) = ("share.record.lock.duration.ms", 30_000);
 
 /// Help text for a name that `is_id` rejects.
-pub const ID_HELP: &str = "use up to 60 characters from a-z, 0-9, `-` and `_`, starting with a-z: \
-                           names are used in paths";
+pub(crate) const ID_HELP: &str = "use up to 60 characters from a-z, 0-9, `-` and `_`, starting \
+    with a-z: names are used in paths";
 
 /// Whether the string is a valid id. Ids become part of paths, topic names and group names.
 pub fn is_id(text: &str) -> bool {
@@ -251,7 +251,7 @@ pub(crate) fn is_scenario_id(text: &str) -> bool {
 }
 
 /// Whether the string looks like an HTTP or HTTPS URL.
-pub fn is_url(text: &str) -> bool {
+pub(crate) fn is_url(text: &str) -> bool {
     let after_scheme = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
     after_scheme.is_some_and(|rest| !rest.is_empty() && !text.contains(char::is_whitespace))
 }

@@ -148,7 +148,7 @@ pub struct RawPayload {
     #[schemars(range(min = 1, max = 9_999_999))]
     pub event: u32,
     /// The Base64-encoded payload. An empty string gives an empty payload.
-    pub base64: String,
+    pub(crate) base64: String,
 }
 
 /// A repeat publish of an event.

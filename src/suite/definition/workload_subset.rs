@@ -10,7 +10,7 @@ use crate::suite::workload::Workload;
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "Share")]
-pub enum WorkloadSubset {
+pub(crate) enum WorkloadSubset {
     /// Every event once.
     Once,
     /// Each event in `workload.poison`, once.
@@ -29,7 +29,7 @@ pub enum WorkloadSubset {
 
 impl WorkloadSubset {
     /// The events that are published for the first time. `None` if the subset has only repeats.
-    pub fn first_publishes(&self) -> Option<EventSelector> {
+    pub(crate) fn first_publishes(&self) -> Option<EventSelector> {
         match self {
             Self::Once => Some(EventSelector::All),
             Self::Poison => Some(EventSelector::Poison),
@@ -44,12 +44,12 @@ impl WorkloadSubset {
 
 /// Whether a producer publishes the repeats in `workload.again`. Without a subset, a producer
 /// publishes the whole workload.
-pub fn includes_repeat_publishes(subset: Option<&WorkloadSubset>) -> bool {
+pub(crate) fn includes_repeat_publishes(subset: Option<&WorkloadSubset>) -> bool {
     matches!(subset, None | Some(WorkloadSubset::Again))
 }
 
 /// Whether a producer makes the first publish of the event with this 1-based ordinal.
-pub fn includes_first_publish(
+pub(crate) fn includes_first_publish(
     subset: Option<&WorkloadSubset>,
     ordinal: u32,
     workload: &Workload,

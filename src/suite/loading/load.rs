@@ -52,7 +52,7 @@ struct Loader {
 }
 
 /// Reads the given files, and every `*.yaml` and `*.yml` file under the given directories.
-pub fn load<P: AsRef<Path>>(paths: &[P]) -> LoadedFiles {
+pub(crate) fn load<P: AsRef<Path>>(paths: &[P]) -> LoadedFiles {
     load_with_notes(paths).0
 }
 

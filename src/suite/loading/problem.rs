@@ -158,7 +158,7 @@ impl Problem {
     }
 
     /// A problem with a whole file, for example that it cannot be read.
-    pub fn in_file(rule: Rule, file: &str, details: ProblemDetails) -> Self {
+    pub(crate) fn in_file(rule: Rule, file: &str, details: ProblemDetails) -> Self {
         let details = details.finalize(rule);
         let message = &details.message;
         let heading = if file.is_empty() { message.clone() } else { format!("{file}: {message}") };
@@ -168,7 +168,7 @@ impl Problem {
     }
 
     /// A problem with a request, such as a command-line option, which has no source text.
-    pub fn in_request(rule: Rule, details: ProblemDetails) -> Self {
+    pub(crate) fn in_request(rule: Rule, details: ProblemDetails) -> Self {
         Self::in_file(rule, "", details)
     }
 
@@ -202,7 +202,7 @@ impl Problem {
         }
     }
 
-    pub fn is_error(&self) -> bool {
+    pub(crate) fn is_error(&self) -> bool {
         self.severity == Severity::Error
     }
 }
@@ -211,7 +211,7 @@ impl Problem {
 ///
 /// # Errors
 /// All problems, including the warnings, so that the user can fix them together.
-pub fn fail_on_errors(problems: Vec<Problem>) -> Result<Vec<Problem>, Vec<Problem>> {
+pub(crate) fn fail_on_errors(problems: Vec<Problem>) -> Result<Vec<Problem>, Vec<Problem>> {
     if problems.iter().any(Problem::is_error) { Err(problems) } else { Ok(problems) }
 }
 
@@ -292,7 +292,10 @@ impl LineIndex {
 }
 
 /// The known word that was probably meant.
-pub fn closest_match<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub(crate) fn closest_match<'a>(
+    word: &str,
+    known: impl IntoIterator<Item = &'a str>,
+) -> Option<&'a str> {
     if word.len() > MAX_WORD_BYTES {
         return None;
     }
@@ -308,7 +311,7 @@ pub fn closest_match<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -
 
 /// Whether a word is one or two edits away from a known word. Related names that only share a
 /// prefix are not typos.
-pub fn is_typo<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> bool {
+pub(crate) fn is_typo<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> bool {
     let is_close = |candidate: &str| matches!(strsim::damerau_levenshtein(word, candidate), 1..=2);
     word.len() <= MAX_WORD_BYTES && known.into_iter().any(is_close)
 }

@@ -80,12 +80,12 @@ impl YamlPath {
     }
 
     /// The path of a list item, counted from 0.
-    pub fn item(&self, index: usize) -> Self {
+    pub(crate) fn item(&self, index: usize) -> Self {
         self.join(Step::Item(index))
     }
 
     /// The path of a key itself, instead of its value.
-    pub fn key_itself(&self, key: &str) -> Self {
+    pub(crate) fn key_itself(&self, key: &str) -> Self {
         self.join(Step::Name(key.to_owned()))
     }
 
@@ -149,7 +149,7 @@ impl SourceFile {
         self.problem_with_details(rule, path, ProblemDetails::new(message))
     }
 
-    pub fn problem_with_help(
+    pub(crate) fn problem_with_help(
         &self,
         rule: Rule,
         path: &YamlPath,
@@ -217,7 +217,7 @@ impl SourceFile {
     }
 
     /// The scalar at a path.
-    pub fn scalar(&self, path: &YamlPath) -> Option<&str> {
+    pub(crate) fn scalar(&self, path: &YamlPath) -> Option<&str> {
         let mut node = &self.tree;
         for step in &path.0 {
             node = node.child(step)?.1;

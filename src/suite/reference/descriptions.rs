@@ -113,7 +113,7 @@ pub const CLAUSES: &[(&str, &str)] = &[
 ];
 
 /// The capabilities that a client can declare.
-pub const CAPABILITIES: &[(&str, &str)] = &[
+pub(crate) const CAPABILITIES: &[(&str, &str)] = &[
     ("ack_receipt", "The client receives a broker response that confirms each ACK."),
     ("ack_timeout", "The client requests redelivery of messages not acknowledged in time."),
     ("auto_commit", "The client commits offsets automatically at an interval."),
@@ -193,7 +193,7 @@ pub(crate) const PROMISES: &[(&str, &str)] = &[
 ];
 
 /// The patterns of the reference workers. `docs/worker-protocol.md` has their steps.
-pub const PATTERNS: &[(&str, &str)] = &[
+pub(crate) const PATTERNS: &[(&str, &str)] = &[
     ("inbox", "Commits the effect and the inbox row in one transaction, then acknowledges."),
     ("inbox-before", "Faulty: commits the inbox row before the effect."),
     ("inbox-after", "Faulty: commits the inbox row after the effect."),

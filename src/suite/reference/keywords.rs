@@ -30,12 +30,12 @@ pub struct ValueInfo {
     pub kind: String,
     /// As YAML.
     pub default: Option<String>,
-    pub presence: Presence,
+    pub(crate) presence: Presence,
 }
 
 /// Whether a key is required.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Presence {
+pub(crate) enum Presence {
     Required,
     Optional,
     /// One of several keys, of which exactly one is required.
@@ -47,12 +47,12 @@ pub enum Presence {
 pub struct SchemaPath {
     /// The file's `kind`, or the name of another document.
     pub file: String,
-    pub steps: Vec<SchemaStep>,
+    pub(crate) steps: Vec<SchemaStep>,
 }
 
 /// One step of a path in a schema.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum SchemaStep {
+pub(crate) enum SchemaStep {
     Key(String),
     /// A key that the author chooses.
     Name,
@@ -131,7 +131,7 @@ const GROUPS: &[(&str, &str)] = &[
 ];
 const ALWAYS_ON: &str = "always-on checks";
 /// The group of ordinary keys.
-pub const KEYS: &str = "keys";
+pub(crate) const KEYS: &str = "keys";
 const OTHER_VALUES: &str = "other values";
 
 /// Faults that parse but have no implementation. They are never listed or suggested.
@@ -145,7 +145,7 @@ const MAX_LISTED_VALUES: usize = 12;
 pub struct KeywordIndex(Vec<Keyword>);
 
 /// The keywords of every kind of YAML file.
-pub fn file_keywords() -> &'static KeywordIndex {
+pub(crate) fn file_keywords() -> &'static KeywordIndex {
     static INDEX: LazyLock<KeywordIndex> = LazyLock::new(|| {
         let mut index = KeywordIndex::default();
         FileKind::ALL.iter().for_each(|kind| index.add(kind.name(), &expanded_schema(*kind)));
@@ -170,7 +170,7 @@ impl KeywordIndex {
     }
 
     /// Adds the keywords of a schema. `file` names the document that the schema describes.
-    pub fn add(&mut self, file: &str, schema: &Value) {
+    pub(crate) fn add(&mut self, file: &str, schema: &Value) {
         let mut walker = SchemaWalker { file, root: schema, path: Vec::new(), index: &mut self.0 };
         walker.visit(schema);
     }
@@ -180,7 +180,7 @@ impl KeywordIndex {
     }
 
     /// The keyword values that a key accepts, in schema order.
-    pub fn values_of(&self, key: &Keyword) -> Vec<&Keyword> {
+    pub(crate) fn values_of(&self, key: &Keyword) -> Vec<&Keyword> {
         let is_under_key =
             |path: &SchemaPath| key.places.iter().any(|parent| path.is_value_of(parent));
         self.0.iter().filter(|keyword| keyword.places.iter().any(is_under_key)).collect()
@@ -196,7 +196,7 @@ impl KeywordIndex {
     }
 
     /// Up to three keywords that resemble a word, the closest first.
-    pub fn similar(&self, word: &str) -> Vec<&str> {
+    pub(crate) fn similar(&self, word: &str) -> Vec<&str> {
         let word = normalize(word);
         let mut by_distance = BTreeSet::new();
         for keyword in &self.0 {

@@ -1,6 +1,6 @@
 //! JSON Schemas and the reference text behind `ackproof explain`.
 
 pub(crate) mod clause_sources;
-pub mod descriptions;
-pub mod keywords;
-pub mod schema;
+pub(crate) mod descriptions;
+pub(crate) mod keywords;
+pub(crate) mod schema;

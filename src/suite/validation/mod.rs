@@ -2,7 +2,7 @@
 
 pub(super) mod lint;
 pub(super) mod location;
-pub mod rule;
-pub mod unsupported;
+pub(crate) mod rule;
+pub(crate) mod unsupported;
 pub(super) mod validate;
 pub(super) mod validator;

@@ -353,12 +353,12 @@ impl Rule {
     }
 
     /// Whether the rule concerns one key or value, so that the rest of the file can be parsed.
-    pub fn concerns_single_entry(self) -> bool {
+    pub(crate) fn concerns_single_entry(self) -> bool {
         matches!(self, Self::UnknownKey | Self::MissingKey | Self::UnknownWord | Self::WrongType)
     }
 
     /// Whether the rule reports a reference to something that is not defined.
-    pub fn is_unknown_reference(self) -> bool {
+    pub(crate) fn is_unknown_reference(self) -> bool {
         matches!(
             self,
             Self::UnknownWorker

@@ -15,7 +15,7 @@ const UPGRADES_DOC: &str = "docs/upgrades/selecting.md#upgrade-paths";
 
 /// The first feature of the scenario that cannot be run. `unsupported_role` is a role of the
 /// scenario that no available worker supports.
-pub fn first_unsupported_feature(
+pub(crate) fn first_unsupported_feature(
     scenario: &Scenario,
     unsupported_role: Option<Role>,
 ) -> Option<MissingCapability> {
@@ -32,7 +32,7 @@ pub fn first_unsupported_feature(
 }
 
 /// Why a scenario with `client: old` cannot run with this library.
-pub fn no_client_upgrade_path(library: &str) -> MissingCapability {
+pub(crate) fn no_client_upgrade_path(library: &str) -> MissingCapability {
     let reason = format!("no `client_paths` entry connects two available versions of {library}");
     unsupported("client old", &reason, UPGRADES_DOC)
 }

@@ -6,50 +6,54 @@ use crate::names::action::Action::{
     CommitTransaction, OpenConsumer, OpenProducer, Receive, Send, SendOffsets, Subscribe,
 };
 
-pub const CORRUPT_MESSAGE: ErrorKind = ErrorKind::reported("CORRUPT_MESSAGE", 2);
+pub(crate) const CORRUPT_MESSAGE: ErrorKind = ErrorKind::reported("CORRUPT_MESSAGE", 2);
 /// The protocol allows a retry, but a client may also conclude that the topic was deleted.
-pub const UNKNOWN_TOPIC_OR_PARTITION: ErrorKind =
+pub(crate) const UNKNOWN_TOPIC_OR_PARTITION: ErrorKind =
     ErrorKind::reported("UNKNOWN_TOPIC_OR_PARTITION", 3);
-pub const LEADER_NOT_AVAILABLE: ErrorKind = ErrorKind::retriable("LEADER_NOT_AVAILABLE", 5);
-pub const NOT_LEADER_OR_FOLLOWER: ErrorKind = ErrorKind::retriable("NOT_LEADER_OR_FOLLOWER", 6);
-pub const REQUEST_TIMED_OUT: ErrorKind =
+pub(crate) const LEADER_NOT_AVAILABLE: ErrorKind = ErrorKind::retriable("LEADER_NOT_AVAILABLE", 5);
+pub(crate) const NOT_LEADER_OR_FOLLOWER: ErrorKind =
+    ErrorKind::retriable("NOT_LEADER_OR_FOLLOWER", 6);
+pub(crate) const REQUEST_TIMED_OUT: ErrorKind =
     ErrorKind::retriable("REQUEST_TIMED_OUT", 7).with_effect(Effect::Applied);
-pub const MESSAGE_TOO_LARGE: ErrorKind = ErrorKind::reported("MESSAGE_TOO_LARGE", 10);
-pub const OFFSET_METADATA_TOO_LARGE: ErrorKind =
+pub(crate) const MESSAGE_TOO_LARGE: ErrorKind = ErrorKind::reported("MESSAGE_TOO_LARGE", 10);
+pub(crate) const OFFSET_METADATA_TOO_LARGE: ErrorKind =
     ErrorKind::reported("OFFSET_METADATA_TOO_LARGE", 12);
-pub const COORDINATOR_LOAD_IN_PROGRESS: ErrorKind =
+pub(crate) const COORDINATOR_LOAD_IN_PROGRESS: ErrorKind =
     ErrorKind::retriable("COORDINATOR_LOAD_IN_PROGRESS", 14);
-pub const COORDINATOR_NOT_AVAILABLE: ErrorKind =
+pub(crate) const COORDINATOR_NOT_AVAILABLE: ErrorKind =
     ErrorKind::retriable("COORDINATOR_NOT_AVAILABLE", 15);
-pub const NOT_COORDINATOR: ErrorKind = ErrorKind::retriable("NOT_COORDINATOR", 16);
-pub const NOT_ENOUGH_REPLICAS: ErrorKind = ErrorKind::retriable("NOT_ENOUGH_REPLICAS", 19);
-pub const NOT_ENOUGH_REPLICAS_AFTER_APPEND: ErrorKind =
+pub(crate) const NOT_COORDINATOR: ErrorKind = ErrorKind::retriable("NOT_COORDINATOR", 16);
+pub(crate) const NOT_ENOUGH_REPLICAS: ErrorKind = ErrorKind::retriable("NOT_ENOUGH_REPLICAS", 19);
+pub(crate) const NOT_ENOUGH_REPLICAS_AFTER_APPEND: ErrorKind =
     ErrorKind::retriable("NOT_ENOUGH_REPLICAS_AFTER_APPEND", 20).with_effect(Effect::Applied);
-pub const ILLEGAL_GENERATION: ErrorKind = ErrorKind::reported("ILLEGAL_GENERATION", 22);
+pub(crate) const ILLEGAL_GENERATION: ErrorKind = ErrorKind::reported("ILLEGAL_GENERATION", 22);
 /// The proxy makes this true by removing the member from its group.
-pub const UNKNOWN_MEMBER_ID: ErrorKind = ErrorKind::reported("UNKNOWN_MEMBER_ID", 25);
+pub(crate) const UNKNOWN_MEMBER_ID: ErrorKind = ErrorKind::reported("UNKNOWN_MEMBER_ID", 25);
 /// Commits fail until the member has rejoined.
-pub const REBALANCE_IN_PROGRESS: ErrorKind = ErrorKind::reported("REBALANCE_IN_PROGRESS", 27);
-pub const INVALID_COMMIT_OFFSET_SIZE: ErrorKind =
+pub(crate) const REBALANCE_IN_PROGRESS: ErrorKind =
+    ErrorKind::reported("REBALANCE_IN_PROGRESS", 27);
+pub(crate) const INVALID_COMMIT_OFFSET_SIZE: ErrorKind =
     ErrorKind::reported("INVALID_COMMIT_OFFSET_SIZE", 28);
-pub const TOPIC_AUTHORIZATION_FAILED: ErrorKind =
+pub(crate) const TOPIC_AUTHORIZATION_FAILED: ErrorKind =
     ErrorKind::reported("TOPIC_AUTHORIZATION_FAILED", 29);
-pub const GROUP_AUTHORIZATION_FAILED: ErrorKind =
+pub(crate) const GROUP_AUTHORIZATION_FAILED: ErrorKind =
     ErrorKind::reported("GROUP_AUTHORIZATION_FAILED", 30);
-pub const INVALID_PRODUCER_ID_MAPPING: ErrorKind =
+pub(crate) const INVALID_PRODUCER_ID_MAPPING: ErrorKind =
     ErrorKind::reported("INVALID_PRODUCER_ID_MAPPING", 49);
-pub const CONCURRENT_TRANSACTIONS: ErrorKind = ErrorKind::retriable("CONCURRENT_TRANSACTIONS", 51);
-pub const KAFKA_STORAGE_ERROR: ErrorKind = ErrorKind::retriable("KAFKA_STORAGE_ERROR", 56);
-pub const FETCH_SESSION_ID_NOT_FOUND: ErrorKind =
+pub(crate) const CONCURRENT_TRANSACTIONS: ErrorKind =
+    ErrorKind::retriable("CONCURRENT_TRANSACTIONS", 51);
+pub(crate) const KAFKA_STORAGE_ERROR: ErrorKind = ErrorKind::retriable("KAFKA_STORAGE_ERROR", 56);
+pub(crate) const FETCH_SESSION_ID_NOT_FOUND: ErrorKind =
     ErrorKind::retriable("FETCH_SESSION_ID_NOT_FOUND", 70);
-pub const UNKNOWN_LEADER_EPOCH: ErrorKind = ErrorKind::retriable("UNKNOWN_LEADER_EPOCH", 75);
-pub const UNKNOWN_TOPIC_ID: ErrorKind = ErrorKind::reported("UNKNOWN_TOPIC_ID", 100);
-pub const FENCED_MEMBER_EPOCH: ErrorKind = ErrorKind::reported("FENCED_MEMBER_EPOCH", 110);
-pub const TRANSACTION_ABORTABLE: ErrorKind = ErrorKind::reported("TRANSACTION_ABORTABLE", 120);
+pub(crate) const UNKNOWN_LEADER_EPOCH: ErrorKind = ErrorKind::retriable("UNKNOWN_LEADER_EPOCH", 75);
+pub(crate) const UNKNOWN_TOPIC_ID: ErrorKind = ErrorKind::reported("UNKNOWN_TOPIC_ID", 100);
+pub(crate) const FENCED_MEMBER_EPOCH: ErrorKind = ErrorKind::reported("FENCED_MEMBER_EPOCH", 110);
+pub(crate) const TRANSACTION_ABORTABLE: ErrorKind =
+    ErrorKind::reported("TRANSACTION_ABORTABLE", 120);
 /// The acknowledgments in the request fail with it.
-pub const INVALID_SHARE_SESSION_EPOCH: ErrorKind =
+pub(crate) const INVALID_SHARE_SESSION_EPOCH: ErrorKind =
     ErrorKind::reported("INVALID_SHARE_SESSION_EPOCH", 123);
-pub const SHARE_SESSION_LIMIT_REACHED: ErrorKind =
+pub(crate) const SHARE_SESSION_LIMIT_REACHED: ErrorKind =
     ErrorKind::retriable("SHARE_SESSION_LIMIT_REACHED", 133);
 
 pub(super) const ABNORMAL_ERRORS: &[ErrorKind] = &[

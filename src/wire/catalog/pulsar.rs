@@ -6,13 +6,13 @@ use crate::names::action::Action::{
     Nack, NackId, OpenConsumer, OpenProducer, Receive, RedeliverAll, Retry, Rewind, Send, Unload,
 };
 
-pub const UNKNOWN_ERROR: ErrorKind = ErrorKind::reported("UnknownError", 0);
-pub const METADATA_ERROR: ErrorKind = ErrorKind::reported("MetadataError", 1);
-pub const PERSISTENCE_ERROR: ErrorKind = ErrorKind::reported("PersistenceError", 2);
-pub const SERVICE_NOT_READY: ErrorKind = ErrorKind::retriable("ServiceNotReady", 6);
-pub const QUOTA_EXCEEDED: ErrorKind =
+pub(crate) const UNKNOWN_ERROR: ErrorKind = ErrorKind::reported("UnknownError", 0);
+pub(crate) const METADATA_ERROR: ErrorKind = ErrorKind::reported("MetadataError", 1);
+pub(crate) const PERSISTENCE_ERROR: ErrorKind = ErrorKind::reported("PersistenceError", 2);
+pub(crate) const SERVICE_NOT_READY: ErrorKind = ErrorKind::retriable("ServiceNotReady", 6);
+pub(crate) const QUOTA_EXCEEDED: ErrorKind =
     ErrorKind::reported("ProducerBlockedQuotaExceededException", 8);
-pub const TOO_MANY_REQUESTS: ErrorKind = ErrorKind::retriable("TooManyRequests", 14);
+pub(crate) const TOO_MANY_REQUESTS: ErrorKind = ErrorKind::retriable("TooManyRequests", 14);
 
 pub(super) const ABNORMAL_ERRORS: &[ErrorKind] = &[
     ErrorKind::reported("ConsumerBusy", 5),

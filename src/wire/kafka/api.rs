@@ -4,33 +4,33 @@ use std::ops::RangeInclusive;
 
 use crate::wire::classify::Traffic::{self, Background, Work};
 
-pub const PRODUCE: i16 = 0;
-pub const FETCH: i16 = 1;
-pub const LIST_OFFSETS: i16 = 2;
-pub const METADATA: i16 = 3;
-pub const OFFSET_COMMIT: i16 = 8;
-pub const OFFSET_FETCH: i16 = 9;
-pub const FIND_COORDINATOR: i16 = 10;
-pub const JOIN_GROUP: i16 = 11;
-pub const HEARTBEAT: i16 = 12;
-pub const LEAVE_GROUP: i16 = 13;
-pub const SYNC_GROUP: i16 = 14;
-pub const API_VERSIONS: i16 = 18;
-pub const INIT_PRODUCER_ID: i16 = 22;
-pub const OFFSET_FOR_LEADER_EPOCH: i16 = 23;
-pub const ADD_PARTITIONS_TO_TXN: i16 = 24;
-pub const ADD_OFFSETS_TO_TXN: i16 = 25;
-pub const END_TXN: i16 = 26;
-pub const TXN_OFFSET_COMMIT: i16 = 28;
-pub const CONSUMER_GROUP_HEARTBEAT: i16 = 68;
-pub const SHARE_GROUP_HEARTBEAT: i16 = 76;
-pub const SHARE_FETCH: i16 = 78;
-pub const SHARE_ACKNOWLEDGE: i16 = 79;
-pub const STREAMS_GROUP_HEARTBEAT: i16 = 88;
+pub(crate) const PRODUCE: i16 = 0;
+pub(crate) const FETCH: i16 = 1;
+pub(crate) const LIST_OFFSETS: i16 = 2;
+pub(crate) const METADATA: i16 = 3;
+pub(crate) const OFFSET_COMMIT: i16 = 8;
+pub(crate) const OFFSET_FETCH: i16 = 9;
+pub(crate) const FIND_COORDINATOR: i16 = 10;
+pub(crate) const JOIN_GROUP: i16 = 11;
+pub(crate) const HEARTBEAT: i16 = 12;
+pub(crate) const LEAVE_GROUP: i16 = 13;
+pub(crate) const SYNC_GROUP: i16 = 14;
+pub(crate) const API_VERSIONS: i16 = 18;
+pub(crate) const INIT_PRODUCER_ID: i16 = 22;
+pub(crate) const OFFSET_FOR_LEADER_EPOCH: i16 = 23;
+pub(crate) const ADD_PARTITIONS_TO_TXN: i16 = 24;
+pub(crate) const ADD_OFFSETS_TO_TXN: i16 = 25;
+pub(crate) const END_TXN: i16 = 26;
+pub(crate) const TXN_OFFSET_COMMIT: i16 = 28;
+pub(crate) const CONSUMER_GROUP_HEARTBEAT: i16 = 68;
+pub(crate) const SHARE_GROUP_HEARTBEAT: i16 = 76;
+pub(crate) const SHARE_FETCH: i16 = 78;
+pub(crate) const SHARE_ACKNOWLEDGE: i16 = 79;
+pub(crate) const STREAMS_GROUP_HEARTBEAT: i16 = 88;
 
 /// The API key and version in a request header. They also apply to the response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Api {
+pub(crate) struct Api {
     pub key: i16,
     pub version: i16,
 }
@@ -43,7 +43,7 @@ impl Api {
 
     /// Whether lengths are varints and structures end with tagged fields. Only the APIs whose
     /// bodies are read are listed.
-    pub fn is_flexible(self) -> bool {
+    pub(crate) fn is_flexible(self) -> bool {
         let since = match self.key {
             PRODUCE | METADATA => 9,
             FETCH => 12,
@@ -63,7 +63,7 @@ impl Api {
     }
 
     /// Whether the body identifies topics by id.
-    pub fn has_topic_ids(self) -> bool {
+    pub(crate) fn has_topic_ids(self) -> bool {
         let since = match self.key {
             PRODUCE | FETCH => 13,
             OFFSET_COMMIT | OFFSET_FETCH | METADATA => 10,
@@ -75,7 +75,7 @@ impl Api {
     }
 
     /// The first version whose response has a throttle time. It comes first, except in `Produce`.
-    pub fn throttle_time_since(self) -> i16 {
+    pub(crate) fn throttle_time_since(self) -> i16 {
         match self.key {
             METADATA | OFFSET_COMMIT | OFFSET_FETCH => 3,
             LIST_OFFSETS | JOIN_GROUP | OFFSET_FOR_LEADER_EPOCH => 2,
@@ -84,11 +84,11 @@ impl Api {
         }
     }
 
-    pub fn request_kind(self) -> String {
+    pub(crate) fn request_kind(self) -> String {
         self.name() + "Request"
     }
 
-    pub fn response_kind(self) -> String {
+    pub(crate) fn response_kind(self) -> String {
         self.name() + "Response"
     }
 
@@ -98,14 +98,14 @@ impl Api {
 }
 
 /// One more than the highest key that has a name.
-pub const KEY_LIMIT: i16 = 90;
+pub(crate) const KEY_LIMIT: i16 = 90;
 
 /// The name of a client API, without `Request` or `Response`.
-pub fn name(key: i16) -> Option<&'static str> {
+pub(crate) fn name(key: i16) -> Option<&'static str> {
     CLIENT_APIS.iter().find(|(listed, ..)| *listed == key).map(|(_, name, _)| *name)
 }
 
-pub fn is_background(kind: &str) -> bool {
+pub(crate) fn is_background(kind: &str) -> bool {
     let name = kind.trim_end_matches("Request").trim_end_matches("Response");
     CLIENT_APIS.iter().any(|&(_, listed, traffic)| listed == name && traffic == Background)
 }

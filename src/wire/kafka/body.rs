@@ -42,7 +42,7 @@ pub(super) fn produce_request<'a>(
 }
 
 /// The offset from which a `Fetch` request reads each partition.
-pub fn fetch_offsets(
+pub(crate) fn fetch_offsets(
     api: Api,
     rest: &[u8],
     index: &EventIndex,
@@ -53,7 +53,7 @@ pub fn fetch_offsets(
 }
 
 /// The events in a `Fetch` response. Also adds their offsets to the index.
-pub fn fetched_events(
+pub(crate) fn fetched_events(
     api: Api,
     rest: &[u8],
     start_offsets: &BTreeMap<TopicPartition, i64>,
@@ -83,14 +83,18 @@ pub fn fetched_events(
 }
 
 /// The offsets in an `OffsetCommit` request.
-pub fn offset_commits(api: Api, rest: &[u8], index: &EventIndex) -> Option<Vec<OffsetCommit>> {
+pub(crate) fn offset_commits(
+    api: Api,
+    rest: &[u8],
+    index: &EventIndex,
+) -> Option<Vec<OffsetCommit>> {
     let mut body = BodyReader::of_request(api.if_version(2..=10)?, rest)?;
     let group = lossy_string(body.commit_group()?);
     body.offsets(&group, index)
 }
 
 /// The topics or the group that a request names.
-pub fn resources(api: Api, rest: &[u8]) -> Option<Vec<Resource>> {
+pub(crate) fn resources(api: Api, rest: &[u8]) -> Option<Vec<Resource>> {
     let mut body = BodyReader::of_request(api, rest)?;
     match api.key {
         api::METADATA => body.list(|body| {
@@ -119,7 +123,7 @@ pub(super) struct BodyReader<'a> {
 }
 
 impl<'a> BodyReader<'a> {
-    pub fn of_request(api: Api, rest: &'a [u8]) -> Option<Self> {
+    pub(crate) fn of_request(api: Api, rest: &'a [u8]) -> Option<Self> {
         let mut body = Self { rest, api };
         // The client id always has the classic encoding.
         let client_id_length = body.i16()?;
@@ -128,13 +132,13 @@ impl<'a> BodyReader<'a> {
         Some(body)
     }
 
-    pub fn of_response(api: Api, rest: &'a [u8]) -> Option<Self> {
+    pub(crate) fn of_response(api: Api, rest: &'a [u8]) -> Option<Self> {
         let mut body = Self { rest, api };
         body.skip_tags()?;
         Some(body)
     }
 
-    pub fn skip(&mut self, length: usize) -> Option<()> {
+    pub(crate) fn skip(&mut self, length: usize) -> Option<()> {
         take(&mut self.rest, length).map(|_| ())
     }
 
@@ -143,31 +147,31 @@ impl<'a> BodyReader<'a> {
         self.skip(if self.api.version >= version { length } else { 0 })
     }
 
-    pub fn skip_string_since(&mut self, version: i16) -> Option<()> {
+    pub(crate) fn skip_string_since(&mut self, version: i16) -> Option<()> {
         if self.api.version >= version {
             self.string()?;
         }
         Some(())
     }
 
-    pub fn skip_throttle_time(&mut self) -> Option<()> {
+    pub(crate) fn skip_throttle_time(&mut self) -> Option<()> {
         self.skip_since(self.api.throttle_time_since(), 4)
     }
 
-    pub fn i16(&mut self) -> Option<i16> {
+    pub(crate) fn i16(&mut self) -> Option<i16> {
         take_array(&mut self.rest).map(i16::from_be_bytes)
     }
 
-    pub fn i32(&mut self) -> Option<i32> {
+    pub(crate) fn i32(&mut self) -> Option<i32> {
         take_array(&mut self.rest).map(i32::from_be_bytes)
     }
 
-    pub fn i64(&mut self) -> Option<i64> {
+    pub(crate) fn i64(&mut self) -> Option<i64> {
         take_array(&mut self.rest).map(i64::from_be_bytes)
     }
 
     /// Reads a `Produce` request up to its topics.
-    pub fn produce_acks(&mut self) -> Option<i16> {
+    pub(crate) fn produce_acks(&mut self) -> Option<i16> {
         self.string()?; // transactional id
         let acks = self.i16()?;
         self.skip(4)?; // timeout
@@ -175,14 +179,14 @@ impl<'a> BodyReader<'a> {
     }
 
     /// Reads the start of a `Heartbeat` or `OffsetCommit` request.
-    pub fn group_and_member(&mut self) -> Option<(&'a [u8], &'a [u8])> {
+    pub(crate) fn group_and_member(&mut self) -> Option<(&'a [u8], &'a [u8])> {
         let group = self.string()?;
         self.skip(4)?; // generation
         Some((group, self.string()?))
     }
 
     /// Reads a request of a consumer or share group up to its member epoch or session epoch.
-    pub fn epoch_after_member(&mut self) -> Option<i32> {
+    pub(crate) fn epoch_after_member(&mut self) -> Option<i32> {
         self.string()?; // group id
         self.string()?; // member id
         self.i32()
@@ -190,7 +194,7 @@ impl<'a> BodyReader<'a> {
 
     /// Reads a `JoinGroup` request after its group id, up to its assignors, and returns the
     /// group instance id. `None` if the member is not a consumer.
-    pub fn join_instance_id(&mut self) -> Option<&'a [u8]> {
+    pub(crate) fn join_instance_id(&mut self) -> Option<&'a [u8]> {
         self.skip(4)?; // session timeout
         self.skip_since(1, 4)?; // rebalance timeout
         self.string()?; // member id
@@ -200,7 +204,7 @@ impl<'a> BodyReader<'a> {
 
     /// Reads on to the subscription for the first assignor. The others have the same topics and
     /// partitions.
-    pub fn join_subscription(&mut self) -> Option<Self> {
+    pub(crate) fn join_subscription(&mut self) -> Option<Self> {
         self.join_instance_id()?;
         self.array_length()?; // assignors
         self.string()?; // name
@@ -209,7 +213,7 @@ impl<'a> BodyReader<'a> {
 
     /// Reads a `ConsumerGroupHeartbeat` request after its instance id, up to its owned
     /// partitions, and returns the assignor.
-    pub fn heartbeat_assignor(&mut self) -> Option<&'a [u8]> {
+    pub(crate) fn heartbeat_assignor(&mut self) -> Option<&'a [u8]> {
         self.string()?; // rack
         self.skip(4)?; // rebalance timeout
         for _ in 0..self.array_length()? {
@@ -220,12 +224,12 @@ impl<'a> BodyReader<'a> {
     }
 
     /// Reads a subscription or an assignment, which always has the classic encoding.
-    pub fn embedded(&mut self) -> Option<Self> {
+    pub(crate) fn embedded(&mut self) -> Option<Self> {
         Some(Self { rest: self.bytes()?, api: Api { version: 0, ..self.api } })
     }
 
     /// Reads an `OffsetCommit` request up to its topics, and returns the group id.
-    pub fn commit_group(&mut self) -> Option<&'a [u8]> {
+    pub(crate) fn commit_group(&mut self) -> Option<&'a [u8]> {
         let (group, _) = self.group_and_member()?;
         self.skip_string_since(7)?; // group instance id
         if self.api.version <= 4 {
@@ -235,7 +239,7 @@ impl<'a> BodyReader<'a> {
     }
 
     /// Reads one partition of a commit request, and returns its offset.
-    pub fn commit_offset(&mut self) -> Option<i64> {
+    pub(crate) fn commit_offset(&mut self) -> Option<i64> {
         let offset = self.i64()?;
         let leader_epoch_since = if self.api.key == api::TXN_OFFSET_COMMIT { 2 } else { 6 };
         self.skip_since(leader_epoch_since, 4)?;
@@ -244,7 +248,7 @@ impl<'a> BodyReader<'a> {
     }
 
     /// Reads a `Fetch` request up to its topics. The epoch is positive in an incremental fetch.
-    pub fn fetch_session_epoch(&mut self) -> Option<i32> {
+    pub(crate) fn fetch_session_epoch(&mut self) -> Option<i32> {
         if self.api.version < 15 {
             self.skip(4)?; // replica id
         }
@@ -256,7 +260,7 @@ impl<'a> BodyReader<'a> {
     }
 
     /// Reads one partition of a `Fetch` response, after its error code.
-    pub fn fetched_records(&mut self) -> Option<&'a [u8]> {
+    pub(crate) fn fetched_records(&mut self) -> Option<&'a [u8]> {
         self.skip(8)?; // high watermark
         if self.api.version < 4 {
             return self.bytes();
@@ -269,7 +273,7 @@ impl<'a> BodyReader<'a> {
     }
 
     /// Reads one partition of a `Fetch` request, and returns its offset.
-    pub fn fetch_offset(&mut self) -> Option<i64> {
+    pub(crate) fn fetch_offset(&mut self) -> Option<i64> {
         self.skip_since(9, 4)?; // leader epoch
         let offset = self.i64()?;
         self.skip_since(12, 4)?; // last fetched epoch
@@ -279,7 +283,10 @@ impl<'a> BodyReader<'a> {
     }
 
     /// Reads an array of structures.
-    pub fn list<T>(&mut self, mut read: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+    pub(crate) fn list<T>(
+        &mut self,
+        mut read: impl FnMut(&mut Self) -> Option<T>,
+    ) -> Option<Vec<T>> {
         let mut items = Vec::new();
         for _ in 0..self.array_length()? {
             items.push(read(self)?);
@@ -289,7 +296,7 @@ impl<'a> BodyReader<'a> {
     }
 
     /// Reads an array of topics with their partitions. `read` starts after a partition's index.
-    pub fn partitions<T>(
+    pub(crate) fn partitions<T>(
         &mut self,
         index: &EventIndex,
         mut read: impl FnMut(&mut Self) -> Option<T>,
@@ -302,13 +309,13 @@ impl<'a> BodyReader<'a> {
     }
 
     /// Reads the topics of a commit request.
-    pub fn offsets(&mut self, group: &str, index: &EventIndex) -> Option<Vec<OffsetCommit>> {
+    pub(crate) fn offsets(&mut self, group: &str, index: &EventIndex) -> Option<Vec<OffsetCommit>> {
         let to_commit =
             |(partition, position)| OffsetCommit { group: group.to_owned(), partition, position };
         Some(self.partitions(index, Self::commit_offset)?.into_iter().map(to_commit).collect())
     }
 
-    pub fn string(&mut self) -> Option<&'a [u8]> {
+    pub(crate) fn string(&mut self) -> Option<&'a [u8]> {
         let length = if self.api.is_flexible() {
             self.compact_length()?
         } else {
@@ -317,12 +324,12 @@ impl<'a> BodyReader<'a> {
         take(&mut self.rest, length)
     }
 
-    pub fn bytes(&mut self) -> Option<&'a [u8]> {
+    pub(crate) fn bytes(&mut self) -> Option<&'a [u8]> {
         let length = self.array_length()?;
         take(&mut self.rest, length)
     }
 
-    pub fn array_length(&mut self) -> Option<usize> {
+    pub(crate) fn array_length(&mut self) -> Option<usize> {
         if self.api.is_flexible() {
             return self.compact_length();
         }
@@ -335,7 +342,7 @@ impl<'a> BodyReader<'a> {
     }
 
     /// In the flexible encoding, every structure ends with tagged fields.
-    pub fn skip_tags(&mut self) -> Option<()> {
+    pub(crate) fn skip_tags(&mut self) -> Option<()> {
         if !self.api.is_flexible() {
             return Some(());
         }
@@ -348,7 +355,7 @@ impl<'a> BodyReader<'a> {
     }
 
     /// Reads a topic's id or name, and returns the name.
-    pub fn topic(&mut self, index: &EventIndex) -> Option<String> {
+    pub(crate) fn topic(&mut self, index: &EventIndex) -> Option<String> {
         if self.api.has_topic_ids() {
             return Some(index.topic_name(take_array(&mut self.rest)?));
         }

@@ -25,7 +25,7 @@ pub(in crate::wire) enum Replacement {
 
 impl Failure {
     /// Returns `None` unless a broker could give this error for the request.
-    pub fn of(request: &[u8], error: ErrorKind) -> Option<Self> {
+    pub(crate) fn of(request: &[u8], error: ErrorKind) -> Option<Self> {
         let (api, id, rest) = split_request(request)?;
         if api.key == api::METADATA {
             let replacement = Replacement::PartialMetadata(api, error);
@@ -46,7 +46,7 @@ impl Failure {
 }
 
 impl Replacement {
-    pub fn apply_to(self, real_response: &[u8]) -> Option<Vec<u8>> {
+    pub(crate) fn apply_to(self, real_response: &[u8]) -> Option<Vec<u8>> {
         match self {
             Self::Response(response) => Some(response),
             Self::PartialMetadata(api, error) => metadata::with_error(api, real_response, error),

@@ -14,27 +14,30 @@ pub(super) struct ResponseWriter<'a> {
 
 impl<'a> ResponseWriter<'a> {
     /// Writes the header.
-    pub fn new(source: BodyReader<'a>, id: u32, error: Option<ErrorKind>) -> Self {
+    pub(crate) fn new(source: BodyReader<'a>, id: u32, error: Option<ErrorKind>) -> Self {
         let mut response = Self { source, bytes: id.to_be_bytes().to_vec(), error };
         response.end_struct();
         response
     }
 
-    pub fn version(&self) -> i16 {
+    pub(crate) fn version(&self) -> i16 {
         self.source.api.version
     }
 
-    pub fn reports(&self, error: ErrorKind) -> bool {
+    pub(crate) fn reports(&self, error: ErrorKind) -> bool {
         self.error.is_some_and(|own| own.code == error.code)
     }
 
     /// Returns `None` if the response reports this error although its condition is not met.
-    pub fn require(&self, error: ErrorKind, is_possible: bool) -> Option<()> {
+    pub(crate) fn require(&self, error: ErrorKind, is_possible: bool) -> Option<()> {
         (is_possible || !self.reports(error)).then_some(())
     }
 
     /// Reads a field of the source, and copies its bytes to the response.
-    pub fn echo<T>(&mut self, read: impl FnOnce(&mut BodyReader<'a>) -> Option<T>) -> Option<T> {
+    pub(crate) fn echo<T>(
+        &mut self,
+        read: impl FnOnce(&mut BodyReader<'a>) -> Option<T>,
+    ) -> Option<T> {
         let before = self.source.rest;
         let value = read(&mut self.source)?;
         let length = before.len() - self.source.rest.len();
@@ -43,7 +46,10 @@ impl<'a> ResponseWriter<'a> {
     }
 
     /// Writes one structure for each structure in an array of the source.
-    pub fn for_each(&mut self, mut write: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
+    pub(crate) fn for_each(
+        &mut self,
+        mut write: impl FnMut(&mut Self) -> Option<()>,
+    ) -> Option<()> {
         for _ in 0..self.echo(BodyReader::array_length)? {
             write(self)?;
             self.source.skip_tags()?;
@@ -53,7 +59,7 @@ impl<'a> ResponseWriter<'a> {
     }
 
     /// Echoes the request's topics and partitions. `write` adds the result for each partition.
-    pub fn for_each_partition(
+    pub(crate) fn for_each_partition(
         &mut self,
         mut write: impl FnMut(&mut Self) -> Option<()>,
     ) -> Option<()> {
@@ -66,36 +72,36 @@ impl<'a> ResponseWriter<'a> {
         })
     }
 
-    pub fn write_error_code(&mut self) {
+    pub(crate) fn write_error_code(&mut self) {
         self.bytes.extend(self.error.map_or(0, |error| error.code).to_be_bytes());
     }
 
     /// Writes a field that was added in `version`.
-    pub fn write_since(&mut self, version: i16, field: &[u8]) {
+    pub(crate) fn write_since(&mut self, version: i16, field: &[u8]) {
         if self.version() >= version {
             self.bytes.extend_from_slice(field);
         }
     }
 
-    pub fn write_throttle_time(&mut self) {
+    pub(crate) fn write_throttle_time(&mut self) {
         self.write_since(self.source.api.throttle_time_since(), &[0; 4]);
     }
 
     /// An empty array, or no bytes.
-    pub fn write_empty(&mut self) {
+    pub(crate) fn write_empty(&mut self) {
         self.write_either(&[0; 4], &[1]);
     }
 
-    pub fn write_empty_string(&mut self) {
+    pub(crate) fn write_empty_string(&mut self) {
         self.write_either(&[0; 2], &[1]);
     }
 
-    pub fn write_null_string(&mut self) {
+    pub(crate) fn write_null_string(&mut self) {
         self.write_either(&[0xff; 2], &[0]);
     }
 
     /// In the flexible encoding, a structure ends with its number of tagged fields.
-    pub fn end_struct(&mut self) {
+    pub(crate) fn end_struct(&mut self) {
         self.write_either(&[], &[0]);
     }
 

@@ -11,7 +11,7 @@ pub(crate) mod startup;
 pub(crate) mod text;
 
 use self::error::PendingError;
-pub use self::error::SqlError;
+pub(crate) use self::error::SqlError;
 use self::session::{Session, TRANSACTION_KINDS};
 use super::classify::Traffic::{self, Background, Work};
 use super::event_index::EventIndex;

@@ -10,7 +10,7 @@ use crate::wire::primitives::{lossy_string, take, take_length};
 
 /// One message of a batch, or the only message of an unbatched entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BatchMessage<'a> {
+pub(crate) struct BatchMessage<'a> {
     pub properties: Properties,
     pub key: Option<String>,
     pub event_time_ms: Option<i64>,
@@ -25,7 +25,7 @@ const EVENT_TIME: u64 = 5;
 const KEY_IS_BASE64: u64 = 6;
 
 /// Returns `None` unless `bytes` holds exactly `count` messages.
-pub fn split_batch(bytes: &[u8], count: usize) -> Option<Vec<BatchMessage<'_>>> {
+pub(crate) fn split_batch(bytes: &[u8], count: usize) -> Option<Vec<BatchMessage<'_>>> {
     let mut rest = bytes;
     let mut messages = Vec::new();
     for _ in 0..count {

@@ -3,42 +3,42 @@
 
 use crate::wire::classify::Traffic::{self, Background, Work};
 
-pub const CONNECT: u64 = 2;
-pub const CONNECTED: u64 = 3;
-pub const SUBSCRIBE: u64 = 4;
-pub const SUCCESS: u64 = 13;
-pub const PRODUCER: u64 = 5;
-pub const SEND: u64 = 6;
-pub const SEND_RECEIPT: u64 = 7;
-pub const SEND_ERROR: u64 = 8;
-pub const MESSAGE: u64 = 9;
-pub const ACK: u64 = 10;
-pub const ERROR: u64 = 14;
-pub const CLOSE_PRODUCER: u64 = 15;
-pub const CLOSE_CONSUMER: u64 = 16;
-pub const PING: u64 = 18;
-pub const PONG: u64 = 19;
-pub const REDELIVER: u64 = 20;
-pub const TOPIC_METADATA: u64 = 21;
-pub const TOPIC_METADATA_RESPONSE: u64 = 22;
-pub const LOOKUP: u64 = 23;
-pub const LOOKUP_RESPONSE: u64 = 24;
-pub const TOPICS_OF_NAMESPACE: u64 = 32;
-pub const ACK_RESPONSE: u64 = 38;
+pub(crate) const CONNECT: u64 = 2;
+pub(crate) const CONNECTED: u64 = 3;
+pub(crate) const SUBSCRIBE: u64 = 4;
+pub(crate) const SUCCESS: u64 = 13;
+pub(crate) const PRODUCER: u64 = 5;
+pub(crate) const SEND: u64 = 6;
+pub(crate) const SEND_RECEIPT: u64 = 7;
+pub(crate) const SEND_ERROR: u64 = 8;
+pub(crate) const MESSAGE: u64 = 9;
+pub(crate) const ACK: u64 = 10;
+pub(crate) const ERROR: u64 = 14;
+pub(crate) const CLOSE_PRODUCER: u64 = 15;
+pub(crate) const CLOSE_CONSUMER: u64 = 16;
+pub(crate) const PING: u64 = 18;
+pub(crate) const PONG: u64 = 19;
+pub(crate) const REDELIVER: u64 = 20;
+pub(crate) const TOPIC_METADATA: u64 = 21;
+pub(crate) const TOPIC_METADATA_RESPONSE: u64 = 22;
+pub(crate) const LOOKUP: u64 = 23;
+pub(crate) const LOOKUP_RESPONSE: u64 = 24;
+pub(crate) const TOPICS_OF_NAMESPACE: u64 = 32;
+pub(crate) const ACK_RESPONSE: u64 = 38;
 
 /// A broker sends the request id -1 in a command that belongs to no numbered request.
-pub const NO_REQUEST_ID: u64 = u64::MAX;
+pub(crate) const NO_REQUEST_ID: u64 = u64::MAX;
 
-pub fn frame_kinds() -> impl Iterator<Item = String> {
+pub(crate) fn frame_kinds() -> impl Iterator<Item = String> {
     COMMANDS.iter().map(|&(_, name, ..)| name.to_owned())
 }
 
-pub fn name_and_id_field(command_type: u64) -> Option<(&'static str, u64)> {
+pub(crate) fn name_and_id_field(command_type: u64) -> Option<(&'static str, u64)> {
     let &(_, name, id_field, _) = COMMANDS.iter().find(|(listed, ..)| *listed == command_type)?;
     Some((name, id_field))
 }
 
-pub fn is_background(kind: &str) -> bool {
+pub(crate) fn is_background(kind: &str) -> bool {
     COMMANDS.iter().any(|&(_, name, _, traffic)| name == kind && traffic == Background)
 }
 

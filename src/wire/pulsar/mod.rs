@@ -1,7 +1,7 @@
 //! Parses Pulsar's binary protocol, and finds the events that each command carries or acknowledges.
 //! It relies only on fields that every client version sends. Their numbers are in PulsarApi.proto.
 
-pub mod batch;
+pub(crate) mod batch;
 mod command;
 mod exchanges;
 mod failure;

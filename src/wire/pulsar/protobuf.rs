@@ -3,7 +3,7 @@
 use crate::wire::primitives::{lossy_string, take, take_varint};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Value<'a> {
+pub(crate) enum Value<'a> {
     Number(u64),
     Bytes(&'a [u8]),
     /// A fixed-width number. Its value is dropped, because no field of interest has this type.
@@ -11,7 +11,7 @@ pub enum Value<'a> {
 }
 
 /// A message's field numbers and values, in wire order. Returns `None` if any field is malformed.
-pub fn decode_fields(mut bytes: &[u8]) -> Option<Vec<(u64, Value<'_>)>> {
+pub(crate) fn decode_fields(mut bytes: &[u8]) -> Option<Vec<(u64, Value<'_>)>> {
     let mut decoded = Vec::new();
     while !bytes.is_empty() {
         decoded.push(take_field(&mut bytes)?);
@@ -36,7 +36,7 @@ fn take_field<'a>(bytes: &mut &'a [u8]) -> Option<(u64, Value<'a>)> {
 }
 
 /// The value of a varint field. If the field is repeated, the last value wins.
-pub fn varint_field(fields: &[(u64, Value<'_>)], wanted: u64) -> Option<u64> {
+pub(crate) fn varint_field(fields: &[(u64, Value<'_>)], wanted: u64) -> Option<u64> {
     fields.iter().rev().find_map(|(field, value)| match value {
         Value::Number(value) if *field == wanted => Some(*value),
         _ => None,
@@ -44,7 +44,7 @@ pub fn varint_field(fields: &[(u64, Value<'_>)], wanted: u64) -> Option<u64> {
 }
 
 /// Every value of a length-delimited field: strings, bytes or nested messages.
-pub fn bytes_fields<'a>(
+pub(crate) fn bytes_fields<'a>(
     fields: &[(u64, Value<'a>)],
     wanted: u64,
 ) -> impl Iterator<Item = &'a [u8]> {
@@ -55,14 +55,14 @@ pub fn bytes_fields<'a>(
 }
 
 /// Decodes Pulsar's `KeyValue` message.
-pub fn key_value(bytes: &[u8]) -> Option<(String, String)> {
+pub(crate) fn key_value(bytes: &[u8]) -> Option<(String, String)> {
     let pair = decode_fields(bytes)?;
     let string = |field| bytes_fields(&pair, field).last().map(lossy_string);
     Some((string(1)?, string(2)?))
 }
 
 /// Encodes a message. Fixed-width fields are left out.
-pub fn encode_fields(fields: &[(u64, Value<'_>)]) -> Vec<u8> {
+pub(crate) fn encode_fields(fields: &[(u64, Value<'_>)]) -> Vec<u8> {
     let mut encoded = Vec::new();
     for (field, value) in fields {
         match value {

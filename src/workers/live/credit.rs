@@ -6,7 +6,7 @@ const OUTSTANDING_MAX: u32 = 4;
 
 /// Represents a batch of messages that have not been handled. Dropping it returns it to its pool.
 #[derive(Debug)]
-pub struct Credit(CreditPool);
+pub(crate) struct Credit(CreditPool);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct CreditPool {

@@ -24,7 +24,7 @@ const BOGUS_NAME: &str = "xylophone";
 
 /// A test of one protocol rule that every worker must follow. See `description` for the rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ProtocolProbe {
+pub(crate) enum ProtocolProbe {
     Hello,
     /// Closes stdin after `hello`.
     InputClosed,
@@ -43,7 +43,7 @@ pub enum ProtocolProbe {
 
 impl ProtocolProbe {
     /// In the order in which they run.
-    pub const ALL: [Self; 10] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::Hello,
         Self::InputClosed,
         Self::Garbage,
@@ -57,7 +57,7 @@ impl ProtocolProbe {
     ];
 
     /// The required behaviour, for display.
-    pub fn description(self) -> &'static str {
+    pub(crate) fn description(self) -> &'static str {
         match self {
             Self::Hello => "sends `hello` first, matching its manifest",
             Self::InputClosed => "exits when its standard input is closed",
@@ -121,11 +121,11 @@ impl ProtocolProbe {
 
 /// The result of one probe for one broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ProbeResult {
-    pub probe: ProtocolProbe,
+pub(crate) struct ProbeResult {
+    pub(crate) probe: ProtocolProbe,
     pub broker: BrokerKind,
     /// How the worker violated the protocol. `None` if it passed.
-    pub wrong: Option<String>,
+    pub(crate) wrong: Option<String>,
 }
 
 impl Display for ProbeResult {
@@ -141,7 +141,7 @@ impl Display for ProbeResult {
 }
 
 /// Runs one probe on a new process with this tag. Fails only if the worker cannot be started.
-pub async fn run_probe(
+pub(crate) async fn run_probe(
     spawner: &Spawner,
     program: &ProcessSpec,
     manifest: &WorkerManifest,

@@ -4,8 +4,7 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 
-use ackproof::effects::postgres::UnitDatabase;
-use ackproof::evidence::event::{AuditRow, Process, ReadKind};
+use ackproof::internals::{AuditRow, Process, ReadKind, UnitDatabase};
 use serde::Deserialize;
 use sqlx::postgres::PgConnectOptions;
 use sqlx::{AssertSqlSafe, ConnectOptions, Executor, PgConnection};

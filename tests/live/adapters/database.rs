@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ackproof::effects::postgres::{EffectsDatabase, server_spec, worker_url};
+use ackproof::internals::{EffectsDatabase, postgres_spec, worker_url};
 
 use super::{Container, docker, free_addresses, wait_until_ready};
 
@@ -18,7 +18,7 @@ impl DatabaseServer {
     pub async fn start(pin: &str) -> Self {
         let addresses = free_addresses();
         let port = addresses.link;
-        let container = Container::start(&server_spec(pin, &BTreeMap::new(), addresses), port);
+        let container = Container::start(&postgres_spec(pin, &BTreeMap::new(), addresses), port);
         let effects_db = EffectsDatabase::connect_lazy(port);
         wait_until_ready("the database", async || effects_db.probe_ready().await).await;
         Self { container, effects_db, worker_url: worker_url(port) }

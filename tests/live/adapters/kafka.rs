@@ -2,13 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use ackproof::brokers::Broker;
-use ackproof::evidence::cursor::Cursor;
-use ackproof::names::BrokerKind;
-use ackproof::spec::admin::AdminAction;
-use ackproof::spec::withhold::WithheldResource::{DeadLetterSubscription, DeadLetterTopic};
-use ackproof::suite::model::ResourcePresence::{Absent, Created};
-use ackproof::wait::{self, PollOutcome};
+use ackproof::internals::ResourcePresence::{Absent, Created};
+use ackproof::internals::WithheldResource::{DeadLetterSubscription, DeadLetterTopic};
+use ackproof::internals::{AdminAction, Broker, BrokerKind, Cursor, PollOutcome, wait_until};
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, StreamConsumer};
 use rdkafka::message::{Header, OwnedHeaders};
@@ -161,7 +157,7 @@ async fn an_open_transaction_does_not_block_reads(server: &BrokerServer) {
     // The coordinator writes the transaction marker for the offsets after it has responded.
     let deadline = Instant::now() + Duration::from_secs(20);
     let committed = Cursor::Committed(vec![(0, 1)]);
-    wait::until("the commit", deadline, Duration::from_millis(50), || async {
+    wait_until("the commit", deadline, Duration::from_millis(50), || async {
         match broker.cursor(&names, SOURCE, group).await.unwrap() {
             cursor if cursor == committed => PollOutcome::Done(()),
             cursor => PollOutcome::NotYet(format!("{cursor:?}")),

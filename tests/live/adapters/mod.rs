@@ -22,14 +22,11 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ackproof::brokers::{self, Broker};
-use ackproof::containers::image::{ImageChoice, candidate_names};
-use ackproof::containers::spec::{ServerAddresses, ServerSpec};
-use ackproof::names::BrokerKind;
-use ackproof::suite::model::{
-    DeadLetterTopology, Destination, ResourcePresence, SubscriptionType, Topology,
+use ackproof::internals::{
+    Broker, BrokerKind, DeadLetterTopology, Destination, ImageChoice, PollOutcome,
+    ResourcePresence, ServerAddresses, ServerSpec, SubscriptionType, Topology, broker_spec,
+    candidate_names, connect_broker, wait_until,
 };
-use ackproof::wait::{self, PollOutcome};
 
 use super::engine::has_image;
 
@@ -51,9 +48,9 @@ impl BrokerServer {
     /// Starts the broker and waits until the adapter's readiness probe succeeds.
     pub async fn start(kind: BrokerKind, pin: &str) -> Self {
         let addresses = free_addresses();
-        let spec = brokers::server_spec(kind, pin, &BTreeMap::new(), addresses.clone()).unwrap();
+        let spec = broker_spec(kind, pin, &BTreeMap::new(), addresses.clone()).unwrap();
         let container = Container::start(&spec, addresses.link);
-        let broker = brokers::connect(kind, &addresses).unwrap();
+        let broker = connect_broker(kind, &addresses).unwrap();
         let server = Self { container, spec, addresses, broker };
         let started = Instant::now();
         server.wait_for_broker().await;
@@ -124,7 +121,7 @@ impl Drop for Container {
 
 async fn wait_until_ready<E: ToString>(description: &str, probe: impl AsyncFn() -> Result<(), E>) {
     let deadline = Instant::now() + Duration::from_secs(180);
-    wait::until(description, deadline, Duration::from_millis(50), || async {
+    wait_until(description, deadline, Duration::from_millis(50), || async {
         match probe().await {
             Ok(()) => PollOutcome::Done(()),
             Err(error) => PollOutcome::NotYet(error.to_string()),

@@ -3,12 +3,10 @@
 
 use std::time::Instant;
 
-use ackproof::brokers::Broker;
-use ackproof::evidence::cursor::Cursor;
-use ackproof::names::BrokerKind;
-use ackproof::spec::admin::AdminAction::{DeleteRecords, UnloadAndTrim};
-use ackproof::spec::withhold::WithheldResource::{DeadLetterSubscription, DeadLetterTopic};
-use ackproof::suite::model::ResourcePresence::{Absent, Created};
+use ackproof::internals::AdminAction::{DeleteRecords, UnloadAndTrim};
+use ackproof::internals::ResourcePresence::{Absent, Created};
+use ackproof::internals::WithheldResource::{DeadLetterSubscription, DeadLetterTopic};
+use ackproof::internals::{Broker, BrokerKind, Cursor};
 
 use super::topics::{DLQ, SOURCE, assert_backlog, event_ids, sorted_event_ids};
 use super::{BrokerServer, pins_from_env, topology};

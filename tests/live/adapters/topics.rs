@@ -1,9 +1,6 @@
 //! Assertions on topics and backlogs that the Kafka and Pulsar tests share.
 
-use ackproof::brokers::{Broker, UnitNames};
-use ackproof::evidence::cursor::Cursor;
-use ackproof::evidence::event::LogEntry;
-use ackproof::names::TopicRole;
+use ackproof::internals::{Broker, Cursor, LogEntry, TopicRole, UnitNames};
 
 pub(super) const SOURCE: TopicRole = TopicRole::Source;
 pub(super) const DLQ: TopicRole = TopicRole::DeadLetter;

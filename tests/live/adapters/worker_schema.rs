@@ -1,7 +1,7 @@
 //! Tests the reference workers' schema on a real PostgreSQL server: the privileges of their role,
 //! and the audit of their `effects` table.
 
-use ackproof::evidence::event::ReadKind;
+use ackproof::internals::ReadKind;
 use sqlx::postgres::PgConnectOptions;
 use sqlx::{AssertSqlSafe, ConnectOptions, Executor};
 

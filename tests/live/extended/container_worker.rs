@@ -5,8 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use ackproof::suite::manifest;
-use ackproof::workers::build;
+use ackproof::internals::{build_worker, load_manifest};
 
 use crate::binary::run;
 use crate::engine::expect_cleaned_up;
@@ -16,9 +15,9 @@ const IMAGE: &str = "ackproof/worker-java:test";
 /// Builds the Java worker on the host, then an image with only its jars and a JRE.
 fn build_image(context_dir: &Path) {
     let java_dir = Path::new("fixtures/workers/java").canonicalize().expect("the Java worker");
-    let variants = manifest::load(&java_dir.join("worker.yaml")).expect("a manifest").variants();
+    let variants = load_manifest(&java_dir.join("worker.yaml")).expect("a manifest").variants();
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let worker = runtime.block_on(build::build(&variants[0], &java_dir)).expect("a build");
+    let worker = runtime.block_on(build_worker(&variants[0], &java_dir)).expect("a build");
     let mut arguments = worker.program.command.iter();
     let jar_dir = arguments.find_map(|argument| argument.strip_suffix("/*")).expect("a class path");
     fs::create_dir(context_dir.join("jars")).expect("a directory");

@@ -41,6 +41,6 @@ fn the_image_settings_and_init_scripts_of_a_project_apply() {
         serde_json::from_str(&output.read_file("out/report.json")).expect("JSON");
     assert!(report["run"].to_string().contains(image), "{:#}", report["run"]);
     let run = report["run"]["id"].as_str().expect("an id");
-    let filter = format!("label={}={run}", ackproof::env::run_lock::LABEL_RUN);
+    let filter = format!("label={}={run}", ackproof::internals::LABEL_RUN);
     assert_eq!(docker(&["image", "ls", "--quiet", "--filter", &filter]), "");
 }

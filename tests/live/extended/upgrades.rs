@@ -5,8 +5,7 @@ use std::io::BufReader;
 use std::process::{Command, Stdio};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use ackproof::evidence::History;
-use ackproof::evidence::event::{Event, FaultStage};
+use ackproof::internals::{Event, FaultStage, History};
 use nix::sys::signal::Signal;
 
 use crate::binary::{run, spawn_ackproof};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use ackproof::plan::Plan;
+use ackproof::Plan;
 
 use super::output_dirs::without_engine;
 use crate::binary::{CliOutput, run};

@@ -1,7 +1,7 @@
 //! Tests planning for an existing cluster with `--cluster`, which opens no connection.
 
-use ackproof::names::BrokerKind;
-use ackproof::plan::{LeaseKind, Plan};
+use ackproof::Plan;
+use ackproof::internals::{BrokerKind, LeaseKind};
 
 use crate::binary::run;
 

@@ -2,10 +2,8 @@
 
 use std::fs;
 
-use ackproof::cli::report::conformance_results;
-use ackproof::names::{Level, Outcome};
-use ackproof::reports::conformance::LevelResult;
-use ackproof::suite::control_spec::Defect;
+use ackproof::Outcome;
+use ackproof::internals::{Defect, Level, LevelResult, conformance_results};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -1,8 +1,7 @@
 //! Tests when `--fail-fast` stops starting units, and the verdicts of the cells that it skips.
 
-use ackproof::drivers::pipeline::fail_fast::FirstFailure;
-use ackproof::names::{Cause, Outcome};
-use ackproof::run::execute::NextAction;
+use ackproof::internals::{FirstFailure, NextAction};
+use ackproof::{Cause, Outcome};
 
 use super::output_dirs::{failing_fixture, write_evidence};
 use crate::run_fixture::assertions::{add_duplicate_effect, assert_outcome};

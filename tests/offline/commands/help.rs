@@ -5,13 +5,13 @@
 
 use std::process::Command;
 
-use ackproof::cli::command::definition;
+use ackproof::internals::command_definition;
 
 use crate::binary::{run, run_with_env};
 use crate::golden_file::assert_golden;
 
 fn visible_subcommands() -> Vec<String> {
-    let program = definition();
+    let program = command_definition();
     let visible = program.get_subcommands().filter(|subcommand| !subcommand.is_hide_set());
     visible.map(|subcommand| subcommand.get_name().to_owned()).collect()
 }
@@ -48,7 +48,7 @@ fn every_short_help_fits_on_one_screen() {
 
 #[test]
 fn every_subcommand_and_option_has_a_description() {
-    for subcommand in definition().get_subcommands() {
+    for subcommand in command_definition().get_subcommands() {
         let name = subcommand.get_name();
         let about = subcommand.get_about().map(ToString::to_string).unwrap_or_default();
         assert!(about.ends_with('.') || about.len() > 10, "{name}: {about}");

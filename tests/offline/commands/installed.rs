@@ -7,8 +7,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use ackproof::drivers::pipeline::pins_lock::Lock;
-use ackproof::drivers::planning::worker_dirs;
+use ackproof::internals::{Lock, worker_manifests};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -89,7 +88,7 @@ fn run_defaults_to_the_official_quick_profile_and_the_rust_worker() {
     assert_contains(&output.stderr, "using the built-in suites");
     assert_contains(&output.stderr, "using the built-in Rust worker (profile quick)");
     let plan = read_json(&user.path("ackproof-out/plan.json"));
-    assert_eq!(plan["suite_hash"], ackproof::suite::load(&["suites"]).hash());
+    assert_eq!(plan["suite_hash"], ackproof::load(&["suites"]).hash());
     assert_eq!(planned_workers(&plan), ["rust"]);
 }
 
@@ -184,7 +183,7 @@ fn exported_suites_are_valid_with_one_exported_worker() {
     user.run("export suites", 0);
     user.run("export rust", 0);
     assert_contains(&user.run("validate --workers workers/rust", 0).stdout, "no problems");
-    let hash = ackproof::suite::load(&["suites"]).hash();
+    let hash = ackproof::load(&["suites"]).hash();
     assert_eq!(user.plan("--workers workers/rust")["suite_hash"], hash);
     let script = fs::metadata(user.path("workers/rust/build.sh")).unwrap();
     assert_ne!(script.permissions().mode() & 0o100, 0);
@@ -197,9 +196,9 @@ fn the_shipped_lock_matches_every_built_in_worker() {
     let lock = Lock::read(&user.path("suites/pins.lock")).unwrap();
     for name in ["go", "java", "node", "python", "rust"] {
         user.run(&format!("export {name} {name}"), 0);
-        let manifests = worker_dirs::manifests(&user.path(name), "--workers").unwrap();
+        let manifests = worker_manifests(&user.path(name), "--workers").unwrap();
         let (manifest, folder) = &manifests[0];
-        let hash = ackproof::workers::build::lock_files_hash(manifest, folder).unwrap();
+        let hash = ackproof::internals::lock_files_hash(manifest, folder).unwrap();
         assert_eq!(hash, lock.workers[name].lock_files, "{name}");
     }
 }

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use ackproof::cli::command::definition;
+use ackproof::internals::command_definition;
 use tempfile::TempDir;
 
 use super::option_rows::{NEEDS_SERVERS, ROWS, Row, SHARED, TEST_STUB};
@@ -168,7 +168,7 @@ fn by_subcommand(lists: &[(&'static str, &[Row])]) -> Vec<(&'static str, Row)> {
 #[test]
 fn every_argument_has_a_row_or_needs_servers() {
     let mut defined = BTreeSet::new();
-    for subcommand in definition().get_subcommands() {
+    for subcommand in command_definition().get_subcommands() {
         // clap handles these. A command with groups declares them only to give them a heading.
         let is_built_in = |id: &str| ["help", "version"].contains(&id);
         let arguments = subcommand.get_arguments();

@@ -3,8 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use ackproof::evidence::event::Event;
-use ackproof::evidence::hashing::sha256_of;
+use ackproof::internals::{Event, sha256_of};
 use serde_json::Value;
 use tempfile::TempDir;
 

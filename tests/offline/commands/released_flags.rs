@@ -1,6 +1,6 @@
 //! Tests that the parser still has every subcommand, flag and flag value of each release.
 
-use ackproof::cli::command::definition;
+use ackproof::internals::command_definition;
 use clap::{Arg, Command};
 
 fn spellings(argument: &Arg) -> Vec<String> {
@@ -25,7 +25,7 @@ fn accepts(command: &Command, entry: &str) -> bool {
 }
 
 fn parser() -> Command {
-    let mut parser = definition();
+    let mut parser = command_definition();
     // Adds `--help` and `--version`.
     parser.build();
     parser

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::Path;
 
-use ackproof::evidence::event::Event;
+use ackproof::internals::Event;
 use tempfile::TempDir;
 
 use super::output_dirs::{edit_json, judged_run, read_json, without_engine, write_evidence};
@@ -300,7 +300,7 @@ fn rerun_of_merged_shards_has_the_plan_of_an_unsharded_run() {
     let rerun = tempfile::tempdir().unwrap();
     without_engine(&["rerun", arg(merged.path()), "--out", arg(rerun.path())]).expect_exit_code(3);
     let [actual, expected] = [&rerun, &unsharded].map(|dir| {
-        let mut plan = ackproof::saved::read_plan(dir.path()).unwrap();
+        let mut plan = ackproof::internals::read_plan(dir.path()).unwrap();
         plan.cells.sort_by_key(|cell| cell.id.clone());
         plan.units.sort_by_key(|unit| unit.id.clone());
         plan

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use ackproof::evidence::hashing::sha256_of;
+use ackproof::internals::sha256_of;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

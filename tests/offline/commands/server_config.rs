@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use ackproof::plan::Plan;
+use ackproof::Plan;
 
 use crate::binary::{CliOutput, ackproof_command, collect_output};
 

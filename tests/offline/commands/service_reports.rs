@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use ackproof::reports::json::Document;
+use ackproof::internals::Document;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

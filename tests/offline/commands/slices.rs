@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use ackproof::evidence::event::{Event, FaultStage, ReadKind, SettleStep};
-use ackproof::evidence::hashing::sha256_of;
-use ackproof::names::{CallOutcome, Cause, Outcome, ServerKind, TopicRole};
-use ackproof::saved;
-use ackproof::verdict::{self, CellReport};
+use ackproof::internals::{
+    CallOutcome, Event, FaultStage, ReadKind, ServerKind, SettleStep, TopicRole, judge_histories,
+    read_evidence, sha256_of,
+};
+use ackproof::{Cause, CellReport, Outcome, judge};
 use serde_json::{Value, json};
 
 use super::output_dirs::{edit_json, write_evidence};
@@ -38,9 +38,9 @@ fn judge_whole_and_sliced(fixture: RunFixture, slices: u32) -> [CellReport; 2] {
     let dir = tempfile::tempdir().unwrap();
     write_evidence(fixture, dir.path());
     compress(dir.path(), slices);
-    let loaded = saved::read_evidence(dir.path()).unwrap();
-    let whole = verdict::judge(&loaded.plan, &loaded.run, &loaded.histories, &loaded.root_hash);
-    let sliced = saved::judge(dir.path()).unwrap();
+    let loaded = read_evidence(dir.path()).unwrap();
+    let whole = judge_histories(&loaded.plan, &loaded.run, &loaded.histories, &loaded.root_hash);
+    let sliced = judge(dir.path()).unwrap();
     [whole, sliced].map(|mut report| report.cells.remove(0))
 }
 

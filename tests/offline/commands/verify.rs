@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use ackproof::evidence::hashing::sha256_of;
+use ackproof::internals::sha256_of;
 use serde_json::Value;
 use tempfile::TempDir;
 

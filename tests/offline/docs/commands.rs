@@ -1,6 +1,6 @@
 //! Checks the `ackproof` command lines in `console` blocks.
 
-use ackproof::cli::command::definition;
+use ackproof::internals::command_definition;
 use regex::Regex;
 
 use super::markdown::Page;
@@ -24,7 +24,9 @@ fn commands(page: &Page) -> Vec<Vec<String>> {
 fn invalid_commands(page: &Page) -> Vec<String> {
     let mut problems = Vec::new();
     for arguments in commands(page) {
-        if let Err(error) = definition().no_binary_name(true).try_get_matches_from(&arguments) {
+        if let Err(error) =
+            command_definition().no_binary_name(true).try_get_matches_from(&arguments)
+        {
             problems.push(format!("ackproof {}: {error}", arguments.join(" ")));
         }
     }

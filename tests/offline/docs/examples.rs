@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use ackproof::reports::conformance::Implementation;
-use ackproof::suite;
+use ackproof::internals::Implementation;
+use ackproof::load;
 use tempfile::TempDir;
 
 use super::markdown::{Block, Page};
@@ -127,7 +127,7 @@ fn a_mistake_in_each_kind_of_example_is_reported() {
 #[test]
 fn the_matrix_example_expands_as_described() {
     let directory = validate(page("docs/suites/reusing-scenarios.md")).unwrap();
-    let ids: Vec<String> = suite::load(&[directory.path()])
+    let ids: Vec<String> = load(&[directory.path()])
         .scenarios()
         .map(|(_, _, scenario)| scenario.id.value.clone())
         .filter(|id| id.starts_with("kill-before-ack-"))

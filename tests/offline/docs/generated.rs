@@ -3,9 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use ackproof::cli::command::definition;
-use ackproof::suite;
-use ackproof::suite::descriptions::CLAUSES;
+use ackproof::internals::{CLAUSE_DESCRIPTIONS, command_definition, scenario_id};
+use ackproof::load;
 
 use super::reference::{suite_reference, table};
 use super::run_ackproof;
@@ -16,7 +15,7 @@ const END: &str = "<!-- end generated -->\n";
 /// The path and expected text of each page that has a generated section.
 fn expected_pages() -> [(&'static str, String); 3] {
     let sections = [
-        ("docs/reference/cli.md", help(&definition(), &["ackproof"])),
+        ("docs/reference/cli.md", help(&command_definition(), &["ackproof"])),
         ("docs/reference/suite-reference.md", suite_reference()),
         ("docs/conformance/delivery-contract.md", contract_table()),
     ];
@@ -45,14 +44,14 @@ fn help(command: &clap::Command, names: &[&str]) -> String {
 
 /// Each clause of the delivery contract, with the shipped scenarios that test it.
 fn contract_table() -> String {
-    let loaded = suite::load(&["suites"]);
+    let loaded = load(&["suites"]);
     let sources = include_str!("../../../src/suite/reference/clause-sources.tsv").lines();
     let sources = Vec::from_iter(sources.map(|row| Vec::from_iter(row.split('\t'))));
-    let rows = CLAUSES.iter().map(|&(clause, meaning)| {
+    let rows = CLAUSE_DESCRIPTIONS.iter().map(|&(clause, meaning)| {
         let ids: Vec<String> = loaded
             .scenarios()
             .filter(|(_, _, scenario)| scenario.clauses.iter().any(|cited| cited.value == clause))
-            .map(|(suite, _, scenario)| format!("`{}`", suite::scenario_id(&suite.file, scenario)))
+            .map(|(suite, _, scenario)| format!("`{}`", scenario_id(&suite.file, scenario)))
             .collect();
         let own_rows = Vec::from_iter(sources.iter().filter(|row| row[0] == clause));
         let links =

@@ -2,8 +2,7 @@
 
 use std::collections::VecDeque;
 
-use ackproof::suite::rule::Rule;
-use ackproof::suite::schema::{FileKind, expanded_schema};
+use ackproof::internals::{FileKind, Rule, expanded_schema};
 use serde_json::{Value, json};
 
 /// Keys that still parse but have no implementation.

@@ -3,8 +3,7 @@
 mod groups;
 mod outbox;
 
-use ackproof::evidence::event::{Event, FailpointHit};
-use ackproof::names::{CallOutcome, Operation, TopicRole};
+use ackproof::internals::{CallOutcome, Event, FailpointHit, Operation, TopicRole};
 
 use super::BugReplay;
 use crate::history_builder::*;

@@ -4,8 +4,7 @@
 mod acks;
 mod dlq;
 
-use ackproof::evidence::event::{Event, FailpointHit, ReadKind};
-use ackproof::names::{CallOutcome, Operation, TopicRole};
+use ackproof::internals::{CallOutcome, Event, FailpointHit, Operation, ReadKind, TopicRole};
 
 use super::BugReplay;
 use crate::history_builder::*;

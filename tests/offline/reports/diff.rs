@@ -3,21 +3,21 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use ackproof::names::Outcome;
-use ackproof::reports::console::Style;
-use ackproof::reports::diff::{Budgets, Diff, DiffOptions, Report, Verdict};
-use ackproof::reports::json;
+use ackproof::Outcome;
+use ackproof::internals::{
+    Budgets, Diff, DiffOptions, DiffReport, DiffVerdict, Style, render_json,
+};
 
 use super::{assert_golden_report, fixtures_dir, junit_statuses, sample};
 
 /// The report of a real run, reduced to the fields that a comparison reads. Do not regenerate these
 /// files: they prove that older reports can still be compared.
-fn saved_report(name: &str) -> Report {
+fn saved_report(name: &str) -> DiffReport {
     let path = fixtures_dir().join("runs").join(format!("{name}.json"));
     fs::read_to_string(path).unwrap().parse().unwrap()
 }
 
-fn compare(old: &Report, new: &Report) -> Diff {
+fn compare(old: &DiffReport, new: &DiffReport) -> Diff {
     let options = DiffOptions { budgets: Budgets::with_defaults(&[]), accepted: BTreeSet::new() };
     Diff::compare(old, new, &options)
 }
@@ -26,7 +26,7 @@ fn compare(old: &Report, new: &Report) -> Diff {
 fn regression_matches_its_golden_files() {
     // In the second run, a deliberately faulty worker stands in for a client with a regression.
     let diff = compare(&saved_report("sigkill"), &saved_report("sigkill-ack-then-effect"));
-    assert_eq!(diff.verdict, Verdict::Regression);
+    assert_eq!(diff.verdict, DiffVerdict::Regression);
     assert_golden_report("worse-client.diff", &diff.text(Style::Plain));
     assert_golden_report("worse-client.diff-summary", &diff.markdown());
     assert_golden_report("worse-client.diff-junit", &diff.junit().unwrap());
@@ -35,7 +35,7 @@ fn regression_matches_its_golden_files() {
 
 #[test]
 fn external_text_is_escaped_in_a_comparison() {
-    let new: Report = json::render(&sample("hostile-strings")).unwrap().parse().unwrap();
+    let new: DiffReport = render_json(&sample("hostile-strings")).unwrap().parse().unwrap();
     let mut old = new.clone();
     old.cells[0].outcome = Outcome::Pass;
     let diff = compare(&old, &new);

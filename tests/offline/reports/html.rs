@@ -4,17 +4,16 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use ackproof::names::Cause;
-use ackproof::reports::html::{self, Logs};
-use ackproof::reports::logs::{self, LogTail};
-use ackproof::verdict::RunReport;
-use ackproof::verdict::timeline::{Timeline, TimelineEntry, TimelineEntryKind};
+use ackproof::internals::{
+    LogTail, Logs, Timeline, TimelineEntry, TimelineEntryKind, log_tails, render_html,
+};
+use ackproof::{Cause, RunReport};
 
 use super::{SAMPLES, assert_golden_report, sample};
 
 /// The page without its style and script, with one element per line.
 fn page_body(report: &RunReport) -> String {
-    let page = html::render(report, &Logs::new());
+    let page = render_html(report, &Logs::new());
     let (_, rest) = page.split_once("<body>").unwrap();
     let (body, _) = rest.split_once("<script>").unwrap();
     body.replace("><", ">\n<")
@@ -32,7 +31,7 @@ fn every_internal_link_has_exactly_one_target() {
     let mut reports: Vec<_> = SAMPLES.iter().map(|name| sample(name)).collect();
     reports.push(large_report());
     for report in reports {
-        let page = html::render(&report, &Logs::new());
+        let page = render_html(&report, &Logs::new());
         let attribute_values = |prefix: &str| -> Vec<String> {
             let occurrences = page.split(prefix).skip(1);
             occurrences.map(|rest| rest.split('"').next().unwrap().to_owned()).collect()
@@ -79,7 +78,7 @@ fn two_hundred_cells_with_ten_thousand_events_stay_below_five_megabytes() {
     // The largest number of logs that the page shows.
     let log = LogTail { path: "logs/unit/consumer-1.stderr".into(), text: "x".repeat(2000) };
     let logs = report.cells.iter().take(20).map(|cell| (cell.id.clone(), vec![log.clone(); 6]));
-    let page = html::render(&report, &logs.collect());
+    let page = render_html(&report, &logs.collect());
     println!("{} bytes", page.len());
     assert!(page.len() < 5_000_000, "{} bytes", page.len());
 }
@@ -101,7 +100,7 @@ fn logs_are_read_from_the_run_without_following_symlinks() {
     for file_name in [format!("{server}.log"), format!("{server}-2.log")] {
         fs::write(run_dir.join("logs").join(file_name), "ready").unwrap();
     }
-    let log_count = || logs::tails(&run_dir, &report).remove(&cell.id).unwrap().len();
+    let log_count = || log_tails(&run_dir, &report).remove(&cell.id).unwrap().len();
     assert_eq!(log_count(), 3);
     fs::remove_dir_all(&unit_logs).unwrap();
     std::os::unix::fs::symlink(&outside_dir, &unit_logs).unwrap();
@@ -115,10 +114,10 @@ fn many_seeds_with_hundreds_of_faults_stay_readable() {
         cell.faults = vec![cell.faults[0].clone(); 500];
         cell.faults[499].landed = false;
     }
-    let page = html::render(&report, &Logs::new());
+    let page = render_html(&report, &Logs::new());
     assert!(page.len() < 5_000_000, "{} bytes", page.len());
     assert!(page.contains("id=\"c199\"") && page.contains("499 of 500 confirmed"));
-    let summary = ackproof::reports::markdown::render(&report);
+    let summary = ackproof::internals::render_markdown(&report);
     assert_eq!(summary.matches("    fault: ").count(), 200 * 16);
     assert_eq!(summary.matches("injection NOT confirmed").count(), 200);
 }

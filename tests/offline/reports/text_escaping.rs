@@ -2,10 +2,10 @@
 //! log. The HTML, JUnit, Markdown, console and JSON reports must keep the structure that they have
 //! with harmless text.
 
-use ackproof::reports::html::{self, Logs};
-use ackproof::reports::logs::LogTail;
-use ackproof::reports::{json, junit, markdown};
-use ackproof::verdict::RunReport;
+use ackproof::RunReport;
+use ackproof::internals::{
+    LogTail, Logs, json_document, render_html, render_json, render_junit, render_markdown,
+};
 use serde_json::Value;
 
 use super::{console_text, is_xml_char, sample, without_code};
@@ -114,11 +114,11 @@ impl RenderedReports {
             LogTail { path: format!("§{log_text}"), text: format!("§{log_text}\n§{log_text}") };
         let logs: Logs = [(report.cells[0].id.clone(), vec![log])].into();
         Self {
-            html: html::render(report, &logs),
-            junit: junit::render(report).unwrap(),
-            markdown: markdown::render(report),
+            html: render_html(report, &logs),
+            junit: render_junit(report).unwrap(),
+            markdown: render_markdown(report),
             console: console_text(report),
-            json: json::render(report).unwrap(),
+            json: render_json(report).unwrap(),
         }
     }
 
@@ -164,7 +164,7 @@ fn no_payload_changes_the_structure_of_any_format() {
         assert_eq!(hostile.markdown.lines().count(), harmless.markdown.lines().count());
         assert!(!without_code(&hostile.markdown).contains(['<', '\r']), "{payload:.80?}");
         let document: Value = serde_json::from_str(&hostile.json).unwrap();
-        assert_eq!(document, serde_json::to_value(json::document(&hostile_report)).unwrap());
+        assert_eq!(document, serde_json::to_value(json_document(&hostile_report)).unwrap());
     }
 }
 

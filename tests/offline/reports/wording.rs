@@ -1,25 +1,26 @@
 //! Tests the wording that the report formats share: headlines, grouped reasons, warnings and
 //! advice. Order and layout are left to the golden files.
 
-use ackproof::names::{Cause, EvidenceSource, Outcome};
-use ackproof::reports::{html, junit, markdown};
-use ackproof::suite::control_spec::Defect;
-use ackproof::verdict::{CellReport, ControlReport, RunReport, SourcedCount};
+use ackproof::internals::{
+    ControlReport, Defect, EvidenceSource, Logs, SourcedCount, render_html, render_junit,
+    render_markdown,
+};
+use ackproof::{Cause, CellReport, Outcome, RunReport};
 
 use super::{console_text, sample};
 
 /// The console and Markdown reports, each with its name.
 fn text_formats(report: &RunReport) -> [(&'static str, String); 2] {
-    [("console", console_text(report)), ("summary", markdown::render(report))]
+    [("console", console_text(report)), ("summary", render_markdown(report))]
 }
 
 /// The console, Markdown, HTML and JUnit reports.
 fn every_format(report: &RunReport) -> [String; 4] {
     [
         console_text(report),
-        markdown::render(report),
-        html::render(report, &html::Logs::new()),
-        junit::render(report).unwrap(),
+        render_markdown(report),
+        render_html(report, &Logs::new()),
+        render_junit(report).unwrap(),
     ]
 }
 
@@ -100,8 +101,8 @@ fn cancelled_cell_shows_no_results() {
     for (cause, is_shown) in [(Cause::Environment, true), (Cause::Cancelled, false)] {
         make_inconclusive(&mut report.cells[0], cause);
         let console = console_text(&report);
-        let summary = markdown::render(&report);
-        let xml = junit::render(&report).unwrap();
+        let summary = render_markdown(&report);
+        let xml = render_junit(&report).unwrap();
         for text in [&console, &summary, &xml] {
             assert_eq!(text.contains("failed (items checked"), is_shown, "{cause}: {text}");
             assert_eq!(text.contains("fault: "), is_shown, "{cause}: {text}");
@@ -114,7 +115,7 @@ fn cancelled_cell_shows_no_results() {
 #[test]
 fn each_control_is_listed_with_its_cell() {
     let report = sample("pass-with-hazard");
-    let text = markdown::render(&report);
+    let text = render_markdown(&report);
     let after_heading = text.split("## Negative controls").nth(1).unwrap();
     let section = after_heading.split("## ").next().unwrap();
     for cell in report.cells.iter().filter(|cell| !cell.controls.is_empty()) {

@@ -1,8 +1,7 @@
 //! Modifies a `RunFixture`, judges it, and asserts the outcome, cause and reason of its cell.
 
-use ackproof::evidence::event::{Event, FaultProbe, ProbeTiming, ReadKind};
-use ackproof::names::{Cause, Outcome};
-use ackproof::verdict::CellReport;
+use ackproof::internals::{Event, FaultProbe, ProbeTiming, ReadKind};
+use ackproof::{Cause, CellReport, Outcome};
 
 use super::{RunFixture, SUBJECT};
 use crate::history_builder::{HistoryBuilder, effect};

@@ -7,23 +7,15 @@ pub mod assertions;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ackproof::checks::{Bound, CheckSpec, Pin, PinSubject, Scope};
-use ackproof::evidence::History;
-use ackproof::evidence::event::{
-    AttestedComponent, AttestedVersion, ContainerState, Event, Exit, HISTORY_VERSION, ProbeTiming,
-    ReadKind, SettleStep,
+use ackproof::internals::{
+    AfterKill, AttestedComponent, AttestedVersion, Bound, BrokerKind, Cell, CheckSpec, ClientPin,
+    ContainerState, ControlRef, Defect, Event, EventRef, EventSet, EvidenceSource, Exit, Failpoint,
+    FailpointTrigger, FaultSpec, HISTORY_VERSION, History, Host, KillSpec, LeaseKind, Level,
+    Limits, PLAN_VERSION, Pin, PinSubject, ProbeTiming, ReadKind, Role, RunRecord, Scope,
+    ServerKey, ServerKind, SettleStep, TopicRole, Topology, Unit, UnitKind, UnitRun, Workload,
+    judge_histories,
 };
-use ackproof::names::{
-    BrokerKind, EventSet, EvidenceSource, Failpoint, Level, Role, ServerKind, TopicRole,
-};
-use ackproof::plan::{
-    Cell, ClientPin, ControlRef, LeaseKind, PLAN_VERSION, Plan, ServerKey, Unit, UnitKind,
-};
-use ackproof::spec::kill::{AfterKill, KillSpec};
-use ackproof::spec::{EventRef, FailpointTrigger, FaultSpec};
-use ackproof::suite::control_spec::Defect;
-use ackproof::suite::model::{Limits, Topology, Workload};
-use ackproof::verdict::{CellReport, Host, RunRecord, RunReport, UnitRun, judge};
+use ackproof::{CellReport, Plan, RunReport};
 
 use crate::history_builder::*;
 
@@ -88,7 +80,7 @@ impl RunFixture {
     }
 
     pub fn report(&self) -> RunReport {
-        judge(&self.plan, &self.run, &self.sealed_histories(), "root")
+        judge_histories(&self.plan, &self.run, &self.sealed_histories(), "root")
     }
 
     pub fn cell_report(&self) -> CellReport {
@@ -222,7 +214,7 @@ pub fn set_fault(unit: &mut Unit, fault: FaultSpec) {
 }
 
 pub fn effects_check(of: EventSet, count: Bound) -> CheckSpec {
-    CheckSpec::Effects(ackproof::checks::effects::EffectsSpec { of, count, after: None })
+    CheckSpec::Effects(ackproof::internals::EffectsSpec { of, count, after: None })
 }
 
 fn planned_unit(id: &str, kind: UnitKind, faults: Vec<FaultSpec>) -> Unit {
@@ -273,7 +265,7 @@ fn planned_unit(id: &str, kind: UnitKind, faults: Vec<FaultSpec>) -> Unit {
         faults: faults.clone(),
         checks: vec![
             effects_check(EventSet::All, Bound::Exactly(1)),
-            CheckSpec::Drained(ackproof::checks::drained::DrainedSpec {}),
+            CheckSpec::Drained(ackproof::internals::DrainedSpec {}),
         ],
         limits: Limits { deadline_s: 60, deliveries: 20 },
         scope: Scope {

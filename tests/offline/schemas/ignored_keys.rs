@@ -5,11 +5,10 @@ use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::path::Path;
 
-use ackproof::plan::{Request, SubjectMode, build};
-use ackproof::suite;
-use ackproof::suite::manifest::{self, WorkerManifest};
-use ackproof::suite::schema::{FileKind, schema};
-use ackproof::suite::vocabulary::CAPABILITIES;
+use ackproof::internals::{
+    CAPABILITIES, FileKind, SubjectMode, WorkerManifest, load_manifest, schema,
+};
+use ackproof::{Request, build_plan, load};
 use serde_json::{Value, json};
 
 use super::{EXAMPLE_SUITE, read_yaml, with_value};
@@ -36,7 +35,7 @@ const AT_DEFAULT: [&str; 7] = [
 ];
 
 fn worker_with_every_capability() -> WorkerManifest {
-    let mut manifest = manifest::load(Path::new("fixtures/suites/valid/worker.yaml")).unwrap();
+    let mut manifest = load_manifest(Path::new("fixtures/suites/valid/worker.yaml")).unwrap();
     for (broker, client) in &mut manifest.clients {
         let applicable = CAPABILITIES.iter().filter(|(_, brokers)| brokers.contains(broker));
         client.capabilities = applicable.map(|(name, _)| (*name).to_owned()).collect();
@@ -68,8 +67,8 @@ fn plan_json(file: &Value) -> Result<String, String> {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("suite.yaml");
     std::fs::write(&path, format!("{file:#}")).unwrap();
-    let loaded = suite::load(&[path.as_path(), Path::new(PINS)]);
-    let mut plan = build(&loaded, &request()).map_err(|problems| {
+    let loaded = load(&[path.as_path(), Path::new(PINS)]);
+    let mut plan = build_plan(&loaded, &request()).map_err(|problems| {
         problems
             .iter()
             .map(|problem| format!("{}: {}\n", problem.rule, problem.message))

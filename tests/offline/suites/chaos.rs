@@ -1,6 +1,6 @@
 //! Tests how chaos scenarios are validated and planned.
 
-use ackproof::cli::validate::validate;
+use ackproof::internals::validate_command;
 use serde_json::json;
 
 use super::project::Project;
@@ -46,7 +46,7 @@ fn an_impossible_schedule_is_rejected() {
         ("rebalance_in_progress", "persistence_error", "requires `brokers: [pulsar]`"),
     ] {
         let project = Project::new(SUITE.replace(valid, invalid));
-        let text = validate(&[project.path("suite.yaml")]).text();
+        let text = validate_command(&[project.path("suite.yaml")]).text();
         assert!(text.contains(message), "{invalid}: {text}");
     }
 }

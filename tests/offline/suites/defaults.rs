@@ -1,7 +1,7 @@
 //! Tests the default values, checks and controls of scenarios that omit keys.
 
-use ackproof::cli::validate::validate;
-use ackproof::suite;
+use ackproof::internals::{validate, validate_command};
+use ackproof::load;
 
 use super::project::{FULL_SUITE, Project, SHORT_SUITE, edited};
 
@@ -26,10 +26,10 @@ fn plan_shows_the_defaults_of_a_short_scenario() {
 
 #[test]
 fn each_fault_gets_its_standard_controls() {
-    let validation = validate(&[SHORT_SUITES_DIR]);
+    let validation = validate_command(&[SHORT_SUITES_DIR]);
     assert!(validation.problems.is_empty(), "{}", validation.text());
     assert_eq!(validation.scenarios, 9);
-    let loaded = suite::load(&[SHORT_SUITES_DIR]);
+    let loaded = load(&[SHORT_SUITES_DIR]);
     for (.., scenario) in loaded.scenarios() {
         let ids: Vec<&str> =
             scenario.controls.iter().map(|control| control.value.id.as_str()).collect();
@@ -46,7 +46,7 @@ fn each_fault_gets_its_standard_controls() {
 
 #[test]
 fn a_fault_without_a_standard_control_is_an_error() {
-    let text = validate(&["fixtures/suites/invalid/no-standard-control.yaml"]).text();
+    let text = validate_command(&["fixtures/suites/invalid/no-standard-control.yaml"]).text();
     assert!(text.starts_with("error[no-control]"), "{text}");
     assert!(text.contains("there are no standard `controls` for this scenario"), "{text}");
 }
@@ -57,8 +57,8 @@ fn a_program_is_judged_by_its_final_state() {
     workload: {events: 9}
     workers: {consumer: {program: {command: [./consume]}}}";
     let project = Project::new(edited(SHORT_SUITE, "kill: {when: {point: before_ack}}", keys));
-    let loaded = suite::load(&[project.path("")]);
-    assert_eq!(suite::validate(&loaded), []);
+    let loaded = load(&[project.path("")]);
+    assert_eq!(validate(&loaded), []);
     let (.., scenario) = loaded.scenarios().next().unwrap();
     let checks: Vec<&str> = scenario.checks.iter().map(|check| check.value.name()).collect();
     assert_eq!(checks, ["state", "drained"]);
@@ -84,8 +84,8 @@ fn a_timed_last_phase_gets_no_drained_check() {
       - {name: observe, until: {after_ms: 2000}}
     faults:";
     let project = Project::new(edited(SHORT_SUITE, "faults:", keys));
-    let loaded = suite::load(&[project.path("")]);
-    assert_eq!(suite::validate(&loaded), []);
+    let loaded = load(&[project.path("")]);
+    assert_eq!(validate(&loaded), []);
     let (.., scenario) = loaded.scenarios().next().unwrap();
     let checks: Vec<&str> = scenario.checks.iter().map(|check| check.value.name()).collect();
     assert_eq!(checks, ["effects", "conserved", "deliveries"]);

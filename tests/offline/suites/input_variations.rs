@@ -3,8 +3,7 @@
 
 use std::os::unix::fs::symlink;
 
-use ackproof::cli::validate::validate;
-use ackproof::suite::rule::Rule;
+use ackproof::internals::{Rule, validate_command};
 
 use super::project::{FULL_SUITE, PINS, Project, SHORT_SUITE, edited};
 
@@ -102,7 +101,7 @@ fn a_matrix_is_limited_by_the_size_of_its_document() {
     let huge: String = ('a'..='l').map(|name| format!("{name}: {values}, ")).collect();
     for last_axis in ["z: [1]", "z: []"] {
         let project = with_axes(&format!("{huge}{last_axis}"));
-        let problems = validate(&[project.path("suite.yaml")]).problems;
+        let problems = validate_command(&[project.path("suite.yaml")]).problems;
         assert!(problems.iter().any(|problem| problem.rule == Rule::TooManyCombinations));
     }
 }
@@ -214,7 +213,7 @@ fn a_file_with_only_comments_is_skipped_unless_it_is_passed_by_name() {
         assert_eq!(project.cell_count(), 1);
         let (_, notes) = project.run("validate --deny-warnings .");
         assert!(notes.contains("skipped todo.yaml: it is empty or has only comments"), "{notes}");
-        assert_eq!(ackproof::suite::load(&[project.path("todo.yaml")]).problems.len(), 1);
+        assert_eq!(ackproof::load(&[project.path("todo.yaml")]).problems.len(), 1);
     }
 }
 

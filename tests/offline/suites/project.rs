@@ -4,8 +4,8 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use ackproof::cli::validate::validate;
-use ackproof::suite::Problem;
+use ackproof::Problem;
+use ackproof::internals::validate_command;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -66,7 +66,7 @@ impl Project {
 
     /// Validates the project, which must have exactly one problem.
     pub fn only_problem(&self) -> Problem {
-        let mut validation = validate(&[self.0.path()]);
+        let mut validation = validate_command(&[self.0.path()]);
         assert_eq!(validation.problems.len(), 1, "{}", validation.text());
         validation.problems.remove(0)
     }

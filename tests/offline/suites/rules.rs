@@ -5,12 +5,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
-use ackproof::cli::init;
-use ackproof::cli::validate::{MessageFormat, rules, validate};
-use ackproof::names::BrokerKind;
-use ackproof::plan::{self, Request};
-use ackproof::suite::rule::{Rule, Severity};
-use ackproof::suite::{self, LoadedFiles};
+use ackproof::internals::{
+    BrokerKind, InitOptions, MessageFormat, Rule, Severity, init, list_rules, validate_command,
+};
+use ackproof::{LoadedFiles, Request, build_plan, load};
 
 use super::{
     DANGLING_LINK, INVALID, VALID, dangling_link_diagnostics, fixture_worker, list_fixtures,
@@ -34,7 +32,7 @@ fn reported_rules(diagnostics: &str) -> BTreeSet<String> {
 fn diagnostics_by_path() -> Vec<(String, String)> {
     let mut diagnostics = Vec::new();
     for path in list_fixtures(INVALID) {
-        diagnostics.push((path.display().to_string(), validate(&[&path]).text()));
+        diagnostics.push((path.display().to_string(), validate_command(&[&path]).text()));
     }
     diagnostics.push((DANGLING_LINK.to_owned(), dangling_link_diagnostics()));
     let requests = std::fs::read_to_string(REQUESTS_GOLDEN).unwrap();
@@ -67,11 +65,11 @@ fn every_contract_rule_has_an_invalid_and_a_valid_fixture() {
     let contract_rules = Rule::ALL.iter().filter(|rule| rule.is_contract_rule());
     assert!(contract_rules.clone().count() >= 7);
     for rule in contract_rules {
-        let invalid = validate(&[format!("{INVALID}/{rule}.yaml")]);
+        let invalid = validate_command(&[format!("{INVALID}/{rule}.yaml")]);
         let broken: Vec<Rule> = invalid.problems.iter().map(|problem| problem.rule).collect();
         assert_eq!(broken, [*rule], "{}", invalid.text());
         assert!(invalid.problems[0].note.is_some(), "`{rule}` names no clause");
-        let valid = validate(&[format!("{VALID}/{rule}.yaml")]);
+        let valid = validate_command(&[format!("{VALID}/{rule}.yaml")]);
         assert_eq!(valid.scenarios, 1, "{}", valid.text());
         assert!(valid.problems.is_empty(), "{}", valid.text());
     }
@@ -79,7 +77,7 @@ fn every_contract_rule_has_an_invalid_and_a_valid_fixture() {
 
 #[test]
 fn problems_are_sorted_by_position_and_have_a_severity_span_and_help() {
-    let problems = validate(&[INVALID]).problems;
+    let problems = validate_command(&[INVALID]).problems;
     let positions = problems.iter().map(|problem| (&problem.file, problem.line, problem.column));
     assert!(positions.is_sorted());
     for problem in &problems {
@@ -93,26 +91,26 @@ fn problems_are_sorted_by_position_and_have_a_severity_span_and_help() {
 fn plan_errors(loaded: &LoadedFiles, change: impl FnOnce(&mut Request)) -> String {
     let mut request = plan_request(&["new"], vec![fixture_worker()]);
     change(&mut request);
-    let problems = plan::build(loaded, &request).unwrap_err();
+    let problems = build_plan(loaded, &request).unwrap_err();
     problems.iter().map(|problem| format!("{problem}\n\n")).collect()
 }
 
 #[test]
 fn invalid_requests_produce_their_golden_diagnostics() {
-    let load = || {
+    let load_valid = || {
         let files = ["smallest", "pins", "profile"].map(|name| format!("{VALID}/{name}.yaml"));
-        suite::load(&files)
+        load(&files)
     };
-    let suites = load();
-    let mut with_needs = load();
+    let suites = load_valid();
+    let mut with_needs = load_valid();
     with_needs.suites[0].file.scenarios[0].value.needs =
-        suite::load(&["suites/ack-timeout"]).suites[0].file.scenarios[0].value.needs.clone();
-    let mut misspelt_profile = load();
+        load(&["suites/ack-timeout"]).suites[0].file.scenarios[0].value.needs.clone();
+    let mut misspelt_profile = load_valid();
     for profile in &mut misspelt_profile.profiles {
         profile.file.scenarios[0].value = "example/eno".to_owned();
     }
     let with_version_ranges =
-        suite::load(&["by-version", "pins"].map(|name| format!("{VALID}/{name}.yaml")));
+        load(&["by-version", "pins"].map(|name| format!("{VALID}/{name}.yaml")));
     let errors = [
         plan_errors(&with_version_ranges, |request| request.overrides = vec!["kafka=4".to_owned()]),
         plan_errors(&suites, |request| request.sets = Vec::new()),
@@ -146,9 +144,9 @@ fn invalid_requests_produce_their_golden_diagnostics() {
             }
         }),
     ];
-    let choice = init::InitOptions { broker: BrokerKind::Kafka, partitions: 3 };
-    let init_error = init::init(Path::new("suites"), choice).unwrap_err();
-    let no_paths_error = validate(&["fixtures/suites/no-paths.yaml"]).problems.remove(0);
+    let choice = InitOptions { broker: BrokerKind::Kafka, partitions: 3 };
+    let init_error = init(Path::new("suites"), choice).unwrap_err();
+    let no_paths_error = validate_command(&["fixtures/suites/no-paths.yaml"]).problems.remove(0);
     let diagnostics = format!("{}{init_error}\n\n{no_paths_error}\n\n", errors.concat());
     crate::golden_file::assert_golden(Path::new(REQUESTS_GOLDEN), &diagnostics);
 }
@@ -157,7 +155,7 @@ fn invalid_requests_produce_their_golden_diagnostics() {
 fn the_json_and_github_formats_print_one_line_per_problem() {
     let paths = ["many-problems", "check-untested", "not-utf8"]
         .map(|name| format!("{INVALID}/{name}.yaml"));
-    let validation = validate(&paths);
+    let validation = validate_command(&paths);
     for (format, extension) in [(MessageFormat::Json, "jsonl"), (MessageFormat::Github, "github")] {
         let text = validation.render(format);
         assert_eq!(text.lines().count(), validation.problems.len());
@@ -172,7 +170,7 @@ fn file_names_are_escaped_in_github_annotations() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("a,b:c%\n::error::x.yaml");
     std::fs::write(&path, "kind: sweet\n").unwrap();
-    let text = validate(&[&path]).render(MessageFormat::Github);
+    let text = validate_command(&[&path]).render(MessageFormat::Github);
     assert_eq!(text.lines().count(), 1, "{text}");
     assert!(text.contains("a%2Cb%3Ac%25%0A%3A%3Aerror%3A%3Ax.yaml,line=1,"), "{text}");
 }
@@ -229,7 +227,7 @@ fn github_actions_gets_annotations_unless_a_format_is_chosen() {
 fn the_rules_option_lists_each_file_rule_with_its_severity() {
     let (exit_code, listing) = run_validate(&["--rules"], &[]);
     assert_eq!(exit_code, Some(0));
-    assert_eq!(listing, rules());
+    assert_eq!(listing, list_rules());
     let file_rules = Rule::ALL.iter().filter(|rule| !rule.is_command_line_rule());
     assert_eq!(listing.lines().count(), file_rules.clone().count());
     for (line, rule) in listing.lines().zip(file_rules) {

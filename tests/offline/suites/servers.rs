@@ -1,7 +1,7 @@
 //! Tests how server pins are planned: release lines, images, missing features and upgrade paths.
 
-use ackproof::plan::{Plan, Unit};
-use ackproof::run::servers::{NO_ADDRESSES, server_spec};
+use ackproof::Plan;
+use ackproof::internals::{NO_ADDRESSES, Unit, server_spec};
 
 use super::project::{FULL_SUITE, PINS, Project, edited};
 
@@ -78,9 +78,9 @@ fn two_images_cannot_share_a_version() {
     let pins = format!("{PINS}  acme: {{kafka: 'acme/kafka:4.2.0', postgres: 16}}\n");
     let project = Project::new(FULL_SUITE).with_file("pins.yaml", pins);
     let sets = vec!["current".to_owned(), "acme".to_owned()];
-    let request = ackproof::plan::Request { sets, ..Default::default() };
-    let loaded = ackproof::suite::load(&[project.path("")]);
-    let problems = ackproof::plan::build(&loaded, &request).unwrap_err();
+    let request = ackproof::Request { sets, ..Default::default() };
+    let loaded = ackproof::load(&[project.path("")]);
+    let problems = ackproof::build_plan(&loaded, &request).unwrap_err();
     assert_eq!(problems[0].message, "kafka 4.2.0 is pinned to two different images");
 }
 

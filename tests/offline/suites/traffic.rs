@@ -1,6 +1,6 @@
 //! Tests how scenarios with other traffic are validated and planned.
 
-use ackproof::cli::validate::validate;
+use ackproof::internals::validate_command;
 
 use super::project::Project;
 
@@ -27,7 +27,7 @@ fn a_volume_has_fault_free_runs_of_its_own_size_and_of_a_small_one() {
 #[test]
 fn impossible_traffic_is_rejected() {
     let lone_instance = SUITE.replace("count: 2", "count: 1").replace(", surge: true", "");
-    let text = validate(&[Project::new(lone_instance).path("suite.yaml")]).text();
+    let text = validate_command(&[Project::new(lone_instance).path("suite.yaml")]).text();
     assert!(text.contains("a `count` of at least 2"), "{text}");
     for (valid, invalid, message) in [
         ("events: 10, keys: 5", "events: 500, keys: 5", "expected fewer than the workload has"),
@@ -39,7 +39,7 @@ fn impossible_traffic_is_rejected() {
         ("may_stop: bad_field", "may_stop: reordering", "not about a service that stops"),
     ] {
         let project = Project::new(SUITE.replace(valid, invalid));
-        let text = validate(&[project.path("suite.yaml")]).text();
+        let text = validate_command(&[project.path("suite.yaml")]).text();
         assert!(text.contains(message), "{invalid}: {text}");
     }
 }

@@ -30,6 +30,7 @@ pub const LAYERS: &[&str] = &[
     "run",
     "drivers",
     "cli",
+    "internals",
     "lib",
     "main",
 ];

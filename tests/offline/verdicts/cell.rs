@@ -1,10 +1,10 @@
 //! Tests the details in a cell's report, and whether a cell has failed while units still run.
 
-use ackproof::checks::{Bound, PinSubject};
-use ackproof::evidence::event::{AttestedComponent, Event};
-use ackproof::names::{Cause, EventSet, Outcome, ServerKind};
-use ackproof::plan::{ComputedWait, KnownIssue};
-use ackproof::verdict::cell_has_failed;
+use ackproof::internals::{
+    AttestedComponent, Bound, ComputedWait, Event, EventSet, KnownIssue, PinSubject, ServerKind,
+    cell_has_failed,
+};
+use ackproof::{Cause, Outcome};
 
 use super::known_issues::known_issue;
 use crate::history_builder::*;

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use ackproof::checks::{CheckSpec, FindingResult, Scope};
-use ackproof::evidence::event::{ContainerState, Event, Exit, FaultStage};
-use ackproof::names::{CallOutcome, Cause, Outcome, ServerKind};
-use ackproof::reports::console::{self, Style};
-use ackproof::spec::FaultSpec;
+use ackproof::internals::{
+    CallOutcome, CheckSpec, ContainerState, Event, Exit, FaultSpec, FaultStage, FindingResult,
+    Scope, ServerKind, Style, render_console,
+};
+use ackproof::{Cause, Outcome};
 use serde_json::json;
 
 use super::receipts::judge_fault;
@@ -88,7 +88,7 @@ fn failure_leads_with_the_confirmed_fault_nearest_to_its_event() {
         let report = judge(committed_us);
         let reason = &report.cells[0].reason;
         assert!(reason.starts_with(&format!("nearest fault to e-0001: {expected}")), "{reason}");
-        let text = console::render(&report, Path::new("out"), Style::Plain);
+        let text = render_console(&report, Path::new("out"), Style::Plain);
         assert_eq!(text.matches("injection confirmed").count(), 1, "{text}");
     }
 }

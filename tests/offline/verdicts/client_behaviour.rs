@@ -1,9 +1,10 @@
 //! Tests the summary of a client's behaviour in one unit, and the report that compares clients.
 
-use ackproof::evidence::event::{Event, FailpointHit};
-use ackproof::names::{CallOutcome, Operation, Outcome, Role, TopicRole};
-use ackproof::reports::client_comparison::{ClientComparison, ComparisonRow};
-use ackproof::verdict::client_behaviour::ClientBehaviour;
+use ackproof::Outcome;
+use ackproof::internals::{
+    CallOutcome, ClientBehaviour, ClientComparison, ComparisonRow, Event, FailpointHit, Operation,
+    Role, TopicRole,
+};
 
 use crate::history_builder::*;
 

@@ -3,13 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ackproof::crash::{SweepMode, plan_crash_points, plan_recording, recorded_round_trips};
-use ackproof::evidence::event::Event;
-use ackproof::names::{Outcome, ServerKind};
-use ackproof::plan::{CrashPoint, FrameSide, UnitKind};
-use ackproof::spec::FaultSpec;
-use ackproof::spec::frame::{AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec};
-use ackproof::verdict::crash_map::Harm;
+use ackproof::Outcome;
+use ackproof::internals::{
+    AfterFrame, CrashPoint, Event, FaultSpec, FrameAction, FramePosition, FrameSelector, FrameSide,
+    FrameSpec, Harm, ServerKind, SweepMode, UnitKind, plan_crash_points, plan_recording,
+    recorded_round_trips,
+};
 
 use crate::history_builder::*;
 use crate::run_fixture::assertions::add_duplicate_effect;

@@ -1,12 +1,11 @@
 //! Tests known issues. One excuses a single check, in a range of versions, until its expiry date.
 //! It hides neither other violations nor invalid evidence.
 
-use ackproof::checks::{Bound, Finding, PinSubject};
-use ackproof::evidence::event::{Event, Exit};
-use ackproof::names::{Cause, EventSet, Outcome, ServerKind};
-use ackproof::plan::{Expectation, KnownIssue};
-use ackproof::suite::deviations::DeviationFrequency;
-use ackproof::verdict::{CellReport, KnownStatus};
+use ackproof::internals::{
+    Bound, DeviationFrequency, Event, EventSet, Exit, Expectation, Finding, KnownIssue,
+    KnownStatus, PinSubject, ServerKind,
+};
+use ackproof::{Cause, CellReport, Outcome};
 
 use crate::history_builder::*;
 use crate::run_fixture::assertions::*;

@@ -1,9 +1,9 @@
 //! Tests that a missed deadline fails a cell only with evidence of a stall, a loss or a duplicate.
 
-use ackproof::checks::PinSubject;
-use ackproof::evidence::event::{Event, ReadKind, SettleStep};
-use ackproof::names::{CallOutcome, Cause, Failpoint, Operation, Outcome};
-use ackproof::verdict::CellReport;
+use ackproof::internals::{
+    CallOutcome, Event, Failpoint, Operation, PinSubject, ReadKind, SettleStep,
+};
+use ackproof::{Cause, CellReport, Outcome};
 use serde_json::{Value, from_value, json};
 
 use super::known_issues::known_issue;

@@ -1,13 +1,11 @@
 //! Tests a cell's metrics: its lost, duplicated and reordered events, its counts with their
 //! evidence sources, and its durations.
 
-use ackproof::checks::Bound;
-use ackproof::checks::queries::audited_changes;
-use ackproof::evidence::event::{Event, ReadKind, TopicCounts};
-use ackproof::names::{
-    CallOutcome, EventSet, EvidenceSource, Failpoint, Operation, Role, TopicRole,
+use ackproof::CellReport;
+use ackproof::internals::{
+    Bound, CallOutcome, Counts, Event, EventSet, EvidenceSource, Failpoint, Operation, ReadKind,
+    Role, SourcedCount, TopicCounts, TopicRole, audited_changes,
 };
-use ackproof::verdict::{CellReport, Counts, SourcedCount};
 
 use crate::history_builder::*;
 use crate::run_fixture::*;

@@ -1,9 +1,7 @@
 //! Tests the verdict and the pass rate of a scenario that runs three times.
 
-use ackproof::evidence::event::{Event, ProbeTiming};
-use ackproof::names::{Cause, Outcome};
-use ackproof::plan::RepeatedRuns;
-use ackproof::verdict::CellReport;
+use ackproof::internals::{Event, ProbeTiming, RepeatedRuns};
+use ackproof::{Cause, CellReport, Outcome};
 
 use crate::history_builder::*;
 use crate::run_fixture::assertions::*;

@@ -1,14 +1,11 @@
 //! Tests the receipts of `stall`, `freeze`, `withhold` and `admin` faults, and has the helpers for
 //! the other receipt tests. A fault that the records do not confirm makes its cell inconclusive.
 
-use ackproof::evidence::event::{Event, FaultStage};
-use ackproof::names::{Cause, Failpoint, Outcome, TopicRole};
-use ackproof::spec::admin::{AdminAction, AdminSpec};
-use ackproof::spec::freeze::FreezeSpec;
-use ackproof::spec::stall::{StallEnd, StallSpec};
-use ackproof::spec::withhold::{WithheldResource, WithholdSpec};
-use ackproof::spec::{EventRef, FaultSpec};
-use ackproof::verdict::CellReport;
+use ackproof::internals::{
+    AdminAction, AdminSpec, Event, EventRef, Failpoint, FaultSpec, FaultStage, FreezeSpec,
+    StallEnd, StallSpec, TopicRole, WithheldResource, WithholdSpec,
+};
+use ackproof::{Cause, CellReport, Outcome};
 
 use crate::history_builder::*;
 use crate::run_fixture::assertions::*;

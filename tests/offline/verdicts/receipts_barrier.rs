@@ -1,11 +1,11 @@
 //! Tests the receipt of a `barrier` fault: all its processes must handle the same event at the
 //! same time, and the database must agree with what they report.
 
-use ackproof::evidence::event::{Event, FailpointHit, FaultStage, ProbeTiming};
-use ackproof::names::Failpoint;
-use ackproof::spec::barrier::BarrierSpec;
-use ackproof::spec::{EventRef, FailpointTrigger, FaultSpec};
-use ackproof::verdict::CellReport;
+use ackproof::CellReport;
+use ackproof::internals::{
+    BarrierSpec, Event, EventRef, Failpoint, FailpointHit, FailpointTrigger, FaultSpec, FaultStage,
+    ProbeTiming,
+};
 
 use super::receipts::judge_fault;
 use crate::history_builder::*;

@@ -1,9 +1,8 @@
 //! Tests the receipt of a `restart` in a Pulsar cluster: the cluster must name the nodes, each must
 //! go down and come back, and the other nodes must notice.
 
-use ackproof::evidence::event::{ContainerState, Event, FaultStage};
-use ackproof::names::{Cause, Outcome, ServerKind};
-use ackproof::verdict::CellReport;
+use ackproof::internals::{ContainerState, Event, FaultStage, ServerKind};
+use ackproof::{Cause, CellReport, Outcome};
 use serde_json::json;
 
 use super::receipts::{judge_fault, phase_trigger};

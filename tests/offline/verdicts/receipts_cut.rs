@@ -1,12 +1,11 @@
 //! Tests the receipt of a network fault (`cut`): it must affect a connection while a worker still
 //! has work, and it must be healed.
 
-use ackproof::evidence::event::{Event, FaultStage};
-use ackproof::names::{Cause, Failpoint, Outcome, Role};
-use ackproof::spec::FaultSpec;
-use ackproof::spec::cut::{Bandwidth, CutSpec, CutTrigger, NetworkFault, ServerRole};
-use ackproof::suite::duration::DurationSpec;
-use ackproof::verdict::CellReport;
+use ackproof::internals::{
+    Bandwidth, CutSpec, CutTrigger, DurationSpec, Event, Failpoint, FaultSpec, FaultStage,
+    NetworkFault, Role, ServerRole,
+};
+use ackproof::{Cause, CellReport, Outcome};
 
 use super::receipts::{judge_fault, phase_trigger};
 use crate::history_builder::*;

@@ -3,11 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use ackproof::evidence::event::{Event, FaultStage};
-use ackproof::names::ServerKind;
-use ackproof::spec::FaultSpec;
-use ackproof::spec::frame::{AfterFrame, FrameAction, FrameSelector, FrameSpec};
-use ackproof::verdict::CellReport;
+use ackproof::CellReport;
+use ackproof::internals::{
+    AfterFrame, Event, FaultSpec, FaultStage, FrameAction, FrameSelector, FrameSpec, ServerKind,
+};
 
 use super::receipts::judge_fault;
 use crate::history_builder::*;

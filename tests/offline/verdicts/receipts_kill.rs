@@ -1,10 +1,8 @@
 //! Tests the receipt of a `kill` fault. It needs the trigger, the SIGKILL, and probes of the
 //! database and the broker before and after it that agree with the self-reported failpoint.
 
-use ackproof::evidence::event::{Event, Exit, FaultStage, ProbeTiming};
-use ackproof::names::{Cause, Failpoint, Role};
-use ackproof::spec::FaultSpec;
-use ackproof::verdict::CellReport;
+use ackproof::internals::{Event, Exit, Failpoint, FaultSpec, FaultStage, ProbeTiming, Role};
+use ackproof::{Cause, CellReport};
 
 use crate::history_builder::*;
 use crate::run_fixture::assertions::*;

@@ -3,14 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use ackproof::evidence::event::{ContainerState, Event, Exit, FaultStage};
-use ackproof::names::{Cause, Outcome, Role, ServerKind};
-use ackproof::spec::FaultSpec;
-use ackproof::spec::cut::ServerRole;
-use ackproof::spec::frame::{FrameSelector, FrameTrigger};
-use ackproof::spec::restart::{RestartSpec, ShutdownMode};
-use ackproof::suite::duration::DurationSpec;
-use ackproof::verdict::CellReport;
+use ackproof::internals::{
+    ContainerState, DurationSpec, Event, Exit, FaultSpec, FaultStage, FrameSelector, FrameTrigger,
+    RestartSpec, Role, ServerKind, ServerRole, ShutdownMode,
+};
+use ackproof::{Cause, CellReport, Outcome};
 
 use super::receipts::{judge_fault, phase_trigger};
 use crate::history_builder::*;

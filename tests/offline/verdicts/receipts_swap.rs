@@ -3,15 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use ackproof::evidence::event::{ContainerState, Event, Exit, FaultStage};
-use ackproof::names::{CallOutcome, Operation, Role, ServerKind};
-use ackproof::spec::FaultSpec;
-use ackproof::spec::cut::ServerRole;
-use ackproof::spec::frame::{FrameSelector, FrameTrigger};
-use ackproof::spec::restart::ShutdownMode;
-use ackproof::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome, UpgradeSide};
-use ackproof::suite::duration::DurationSpec;
-use ackproof::verdict::CellReport;
+use ackproof::CellReport;
+use ackproof::internals::{
+    CallOutcome, ContainerState, DurationSpec, Event, Exit, FaultSpec, FaultStage, FrameSelector,
+    FrameTrigger, Operation, Role, ServerKind, ServerRole, ServerUpgradePath, ShutdownMode,
+    SwapSpec, UpgradeOutcome, UpgradeSide,
+};
 
 use super::receipts::phase_trigger;
 use crate::history_builder::*;

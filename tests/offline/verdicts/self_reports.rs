@@ -1,10 +1,11 @@
 //! Tests that a worker's report invalidates the evidence if it contradicts the workload, the
 //! broker's log or the worker's other reports.
 
-use ackproof::evidence::event::{Event, FailpointHit};
-use ackproof::names::{CallOutcome, Cause, Failpoint, Operation, Outcome, Role, TopicRole};
-use ackproof::suite::workload::{RepeatPayload, RepeatPublish};
-use ackproof::verdict::CellReport;
+use ackproof::internals::{
+    CallOutcome, Event, Failpoint, FailpointHit, Operation, RepeatPayload, RepeatPublish, Role,
+    TopicRole,
+};
+use ackproof::{Cause, CellReport, Outcome};
 
 use crate::history_builder::*;
 use crate::run_fixture::assertions::*;

@@ -2,10 +2,9 @@
 
 use std::fs;
 
-use ackproof::evidence::event::{Event, Exit, FaultStage, SettleStep};
-use ackproof::names::Role;
-use ackproof::reports;
-use ackproof::verdict::timeline::TimelineEntryKind;
+use ackproof::internals::{
+    Event, Exit, FaultStage, Role, SettleStep, TimelineEntryKind, write_reports,
+};
 use serde_json::{Value, json};
 
 use crate::history_builder::*;
@@ -174,7 +173,7 @@ fn the_page_is_titled_with_the_service_and_has_its_last_log_lines() {
     fs::create_dir_all(&logs).unwrap();
     fs::write(logs.join("consumer-2.stdout"), "charged <b>\n").unwrap();
     fs::write(dir.path().join("plan.json"), serde_json::to_string(&fixture.plan).unwrap()).unwrap();
-    reports::write_all(dir.path(), &fixture.report()).unwrap();
+    write_reports(dir.path(), &fixture.report()).unwrap();
     let page = fs::read_to_string(dir.path().join("index.html")).unwrap();
     for expected in [
         "<title>ackproof: python '&lt;billing&gt;.py': ",

@@ -1,9 +1,9 @@
 //! Tests a cell's timeline: which events it shows, its entries, and the counts of final states.
 
-use ackproof::evidence::event::Event;
-use ackproof::names::{EvidenceSource, Failpoint, Role};
-use ackproof::verdict::SourcedCount;
-use ackproof::verdict::timeline::{FinalStateCounts, Timeline, TimelineEntryKind};
+use ackproof::internals::{
+    Event, EvidenceSource, Failpoint, FinalStateCounts, Role, SourcedCount, Timeline,
+    TimelineEntryKind,
+};
 
 use crate::history_builder::*;
 use crate::run_fixture::SUBJECT;

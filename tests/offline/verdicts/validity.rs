@@ -3,15 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use ackproof::checks::{Pin, PinSubject};
-use ackproof::evidence::event::{
-    AttestedComponent, ContainerState, Event, Exit, ReadKind, SettleStep,
+use ackproof::internals::{
+    AfterKill, AttestedComponent, CRASH_EXIT_CODE, CallOutcome, ContainerState, Event, Exit,
+    FATAL_EXIT_CODE, FaultSpec, Operation, Pin, PinSubject, ReadKind, Role, ServerKind, SettleStep,
+    judge_histories,
 };
-use ackproof::names::{CallOutcome, Cause, Operation, Outcome, Role, ServerKind};
-use ackproof::spec::FaultSpec;
-use ackproof::spec::kill::AfterKill;
-use ackproof::suite::handler::{CRASH_EXIT_CODE, FATAL_EXIT_CODE};
-use ackproof::verdict::judge;
+use ackproof::{Cause, Outcome};
 
 use crate::history_builder::*;
 use crate::run_fixture::assertions::*;
@@ -359,7 +356,7 @@ fn history_must_be_complete_and_belong_to_its_unit() {
     let fixture = RunFixture::new();
     let sealed = fixture.unit_histories[SUBJECT].clone().and(Event::Sealed { records: 0 });
     let histories = BTreeMap::from([(SUBJECT.to_owned(), Ok(sealed.and(health(1)).build()))]);
-    let report = judge(&fixture.plan, &fixture.run, &histories, "");
+    let report = judge_histories(&fixture.plan, &fixture.run, &histories, "");
     assert!(report.cells[0].reason.contains("not sealed"), "{}", report.cells[0].reason);
 }
 

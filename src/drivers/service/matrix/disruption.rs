@@ -50,7 +50,7 @@ pub(in crate::drivers::service) enum Position {
 }
 
 impl Disruption {
-    pub const ALL: [Self; 25] = [
+    pub(crate) const ALL: [Self; 25] = [
         Self::KilledBefore,
         Self::KilledAfter,
         Self::Error,
@@ -79,7 +79,7 @@ impl Disruption {
     ];
 
     /// The first is the usual one.
-    pub fn positions(self) -> &'static [Position] {
+    pub(crate) fn positions(self) -> &'static [Position] {
         use Position::{Backlog, LastOfKey, NewGroup, WithSuccessors};
         match self {
             Self::KilledBefore => &[LastOfKey, WithSuccessors, NewGroup],
@@ -93,7 +93,7 @@ impl Disruption {
         }
     }
 
-    pub fn action(self) -> Action {
+    pub(crate) fn action(self) -> Action {
         match self {
             Self::KilledBefore => Action::KillBefore,
             Self::KilledAfter => Action::KillAfter,
@@ -118,7 +118,7 @@ impl Disruption {
     }
 
     /// The fault at the first such request, without a duration.
-    pub fn fault_at(self, id: &str, request: &Interaction) -> InteractionFault {
+    pub(crate) fn fault_at(self, id: &str, request: &Interaction) -> InteractionFault {
         InteractionFault {
             error: self.error(request.dependency),
             until_exit: self == Self::RetriesExhausted,
@@ -128,7 +128,7 @@ impl Disruption {
     }
 
     /// Whether a service is right to give the event up, if it leaves a trace of that.
-    pub fn is_incurable(self) -> bool {
+    pub(crate) fn is_incurable(self) -> bool {
         matches!(
             self,
             Self::RetriesExhausted | Self::Unauthorized | Self::Forbidden | Self::NotFound
@@ -156,7 +156,7 @@ impl Disruption {
         }
     }
 
-    pub fn starts_second_instance(self) -> bool {
+    pub(crate) fn starts_second_instance(self) -> bool {
         matches!(
             self,
             Self::Rebalance | Self::Takeover | Self::FailingThen(Interruption::Rebalance)

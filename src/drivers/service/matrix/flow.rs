@@ -30,7 +30,7 @@ pub(in crate::drivers::service) enum Setting<'a> {
 pub(in crate::drivers::service) struct Prelude(pub Scenario);
 
 impl Prelude {
-    pub fn event(&self) -> Option<u32> {
+    pub(crate) fn event(&self) -> Option<u32> {
         let duplicate = self.0.workload.again.first().map(|repeat| repeat.event);
         duplicate.or_else(|| self.0.faults.first()?.target_event())
     }
@@ -58,12 +58,12 @@ pub(super) fn has_same_server(first: &Interaction, second: &Interaction) -> bool
 
 impl Flow<'_> {
     /// Whether this is the consumer's handling of valid events.
-    pub fn is_main(&self) -> bool {
+    pub(crate) fn is_main(&self) -> bool {
         self.intake == Intake::Source && matches!(self.setting, Setting::Normal)
     }
 
     /// Whether it is a detour that one event takes.
-    pub fn is_detour(&self) -> bool {
+    pub(crate) fn is_detour(&self) -> bool {
         matches!(self.setting, Setting::Poison | Setting::Recovery(_) | Setting::StartUp(_))
     }
 
@@ -81,18 +81,18 @@ impl Flow<'_> {
         self.select(is_wanted).first().copied()
     }
 
-    pub fn first_of(&self, operation: Operation) -> Option<usize> {
+    pub(crate) fn first_of(&self, operation: Operation) -> Option<usize> {
         self.first(|step| step.operation == operation)
     }
 
     /// The handler's first request. If the proxy sees none, its ACK or else its delivery.
-    pub fn first_work(&self) -> Option<usize> {
+    pub(crate) fn first_work(&self) -> Option<usize> {
         self.first(|step| !matches!(step.operation, Operation::Deliver | Operation::Acknowledge))
             .or_else(|| self.first_of(Operation::Acknowledge))
             .or_else(|| self.first_of(Operation::Deliver))
     }
 
-    pub fn first_effect(&self) -> Option<usize> {
+    pub(crate) fn first_effect(&self) -> Option<usize> {
         self.first(is_effect).or_else(|| self.first_work())
     }
 

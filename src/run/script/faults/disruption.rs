@@ -51,7 +51,7 @@ pub(super) struct Disruption {
 }
 
 impl Disruption {
-    pub fn new(broker: BrokerKind, step: &Step) -> Option<Self> {
+    pub(crate) fn new(broker: BrokerKind, step: &Step) -> Option<Self> {
         let fault = step.fault.clone()?;
         let duration_ms =
             if fault.action.needs_duration() { step.ms.unwrap_or(DEFAULT_DURATION_MS) } else { 0 };
@@ -72,7 +72,7 @@ impl Disruption {
     }
 
     /// Counts a frame, and returns how to handle it if it is this fault's turn.
-    pub fn select(&mut self, frame: &Frame, exchange: Exchange) -> Option<Handling> {
+    pub(crate) fn select(&mut self, frame: &Frame, exchange: Exchange) -> Option<Handling> {
         let action = self.fault.action;
         let takes_requests = self.stage == Stage::Armed
             || self.stage == Stage::Active && action == Action::LastingError;
@@ -101,7 +101,7 @@ impl Disruption {
     }
 
     /// Notes that the proxy is about to act on a request. Returns its record, if it gets one.
-    pub fn affect(
+    pub(crate) fn affect(
         &mut self,
         id: u32,
         method: &'static str,
@@ -130,7 +130,7 @@ impl Disruption {
     }
 
     /// The broker has accepted a publish or an ACK.
-    pub fn note_progress(&mut self) {
+    pub(crate) fn note_progress(&mut self) {
         if let (Stage::Active, Some(remaining)) = (self.stage, &mut self.requests_to_overtake) {
             *remaining = remaining.saturating_sub(1);
             if *remaining == 0 {
@@ -139,20 +139,20 @@ impl Disruption {
         }
     }
 
-    pub fn note_receipt(&mut self, copies: u32) {
+    pub(crate) fn note_receipt(&mut self, copies: u32) {
         self.pending_receipts = self.pending_receipts.saturating_sub(1);
         self.has_receipt |= copies > 0 || self.fault.action != Action::DeliverLate;
     }
 
     /// No receipt comes from a connection that is reset. A late request has left its connection.
-    pub fn note_reset(&mut self) {
+    pub(crate) fn note_reset(&mut self) {
         if self.fault.action != Action::DeliverLate {
             self.pending_receipts = 0;
         }
     }
 
     /// Why the script cannot pass, once the fault has ended.
-    pub fn unconfirmed_reason(&self) -> Option<String> {
+    pub(crate) fn unconfirmed_reason(&self) -> Option<String> {
         let RequestFault { method, action, error } = &self.fault;
         let request = if method.is_empty() { "request" } else { method.as_str() };
         match (self.stage, error) {

@@ -29,7 +29,7 @@ pub(super) struct TrafficSummary {
 }
 
 impl TrafficSummary {
-    pub fn add(&mut self, exchange: Exchange, handling: Option<Handling>) {
+    pub(crate) fn add(&mut self, exchange: Exchange, handling: Option<Handling>) {
         if exchange.side != Side::Response {
             *self.requests.entry(exchange.method).or_default() += 1;
         }
@@ -49,7 +49,7 @@ impl TrafficSummary {
         }
     }
 
-    pub fn to_record(&self, broker: BrokerKind) -> ScriptRecord {
+    pub(crate) fn to_record(&self, broker: BrokerKind) -> ScriptRecord {
         let requests = self.requests.iter().map(|(method, count)| ((*method).to_owned(), *count));
         let sequences = self
             .sequences

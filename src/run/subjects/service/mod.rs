@@ -342,7 +342,7 @@ impl Subject for Service<'_> {
 }
 
 impl<'a> Service<'a> {
-    pub fn new(context: &'a UnitContext) -> Self {
+    pub(crate) fn new(context: &'a UnitContext) -> Self {
         Self { context, fixed_ports: Mutex::default() }
     }
 

@@ -16,7 +16,10 @@ use crate::workers::live::WorkerMessage;
 use crate::workers::protocol::FromWorker;
 
 /// Handles the output of a unit's workers until the channel closes.
-pub async fn dispatch(context: Arc<UnitContext>, mut messages: UnboundedReceiver<WorkerMessage>) {
+pub(crate) async fn dispatch(
+    context: Arc<UnitContext>,
+    mut messages: UnboundedReceiver<WorkerMessage>,
+) {
     while let Some(message) = messages.recv().await {
         match message {
             WorkerMessage::Message(process, message) => on_message(&context, process, message),

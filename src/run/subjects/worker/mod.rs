@@ -1,7 +1,7 @@
 //! Workers that use the worker protocol: they get their settings in a `start` message, and report
 //! each publish, failpoint and ACK.
 
-pub mod messages;
+pub(crate) mod messages;
 pub(super) mod start_message;
 
 use std::collections::BTreeMap;

@@ -7,7 +7,7 @@ use crate::run::context::UnitContext;
 use crate::run::feed;
 
 impl ActiveStep {
-    pub async fn publish_duplicate(&self) -> Healing {
+    pub(crate) async fn publish_duplicate(&self) -> Healing {
         let context = self.context.as_ref();
         let progress = context.progress();
         self.release_frame();

@@ -56,13 +56,13 @@ pub(super) struct StepScheduler {
 }
 
 impl ScheduledStep {
-    pub fn new(id: String, step: Step) -> Self {
+    pub(crate) fn new(id: String, step: Step) -> Self {
         Self { id, step, skipped: BTreeMap::new(), due_since: None }
     }
 }
 
 impl StepScheduler {
-    pub fn new(spec: &ChaosSpec) -> Self {
+    pub(crate) fn new(spec: &ChaosSpec) -> Self {
         let entries = spec.named_steps().map(|(id, step)| ScheduledStep::new(id, step.clone()));
         let mut pending: Vec<ScheduledStep> = entries.collect();
         pending.sort_by_key(|entry| entry.step.event);
@@ -77,7 +77,7 @@ impl StepScheduler {
     }
 
     /// Counts a frame that refers to these events, and returns the step that starts at it.
-    pub fn start_at_frame(
+    pub(crate) fn start_at_frame(
         &mut self,
         frame: ProgressFrame,
         ordinals: &[u32],
@@ -109,7 +109,7 @@ impl StepScheduler {
     }
 
     /// Returns whether a step can start counting here; `None` for a frame that handles no event.
-    pub fn count_frame(
+    pub(crate) fn count_frame(
         &mut self,
         frame: ProgressFrame,
         ordinals: &[u32],
@@ -139,7 +139,7 @@ impl StepScheduler {
     }
 
     /// Returns a step without a frame whose time has come, and its target among `ready`.
-    pub fn start_at_time(
+    pub(crate) fn start_at_time(
         &mut self,
         now: Instant,
         ready: &[Process],
@@ -195,13 +195,13 @@ impl StepScheduler {
     }
 
     /// Keeps other steps off a process until the step `id` has finished.
-    pub fn reserve(&mut self, id: &str, process: &Process) {
+    pub(crate) fn reserve(&mut self, id: &str, process: &Process) {
         let instance = Resource::Instance(process.worker.clone());
         self.active.entry(id.to_owned()).or_default().push(instance);
     }
 
     /// Reserves a process, unless another step uses it.
-    pub fn try_reserve(&mut self, id: &str, process: &Process) -> bool {
+    pub(crate) fn try_reserve(&mut self, id: &str, process: &Process) -> bool {
         let is_free = !self.is_in_use(&Resource::Instance(process.worker.clone()));
         if is_free {
             self.reserve(id, process);
@@ -209,25 +209,25 @@ impl StepScheduler {
         is_free
     }
 
-    pub fn finish(&mut self, id: &str) {
+    pub(crate) fn finish(&mut self, id: &str) {
         self.active.remove(id);
     }
 
-    pub fn close(&mut self) {
+    pub(crate) fn close(&mut self) {
         self.pending.clear();
     }
 
-    pub fn is_active(&self) -> bool {
+    pub(crate) fn is_active(&self) -> bool {
         !self.active.is_empty()
     }
 
     /// Whether an active step makes database requests or connections fail.
-    pub fn disrupts_database(&self) -> bool {
+    pub(crate) fn disrupts_database(&self) -> bool {
         self.is_in_use(&Resource::Connections(ServerRole::Database))
     }
 
     /// Whether a `duplicate` step is pending or active.
-    pub fn needs_producer(&self) -> bool {
+    pub(crate) fn needs_producer(&self) -> bool {
         self.is_in_use(&Resource::Producer)
             || self.pending.iter().any(|entry| entry.step.fault == StepKind::Duplicate)
     }
@@ -237,14 +237,14 @@ impl StepScheduler {
     }
 
     /// Whether the consumer has committed or acknowledged this event.
-    pub fn has_handled(&self, ordinal: u32) -> bool {
+    pub(crate) fn has_handled(&self, ordinal: u32) -> bool {
         let handled = ProgressFrame::CommitComplete as u8 | ProgressFrame::Ack as u8;
         self.frames_seen.get(ordinal as usize).is_some_and(|flags| flags & handled != 0)
     }
 
     /// The event of the next step for which work has to be kept. A step whose frame does not come
     /// although no fault is active keeps none.
-    pub fn next_event(&self) -> Option<u32> {
+    pub(crate) fn next_event(&self) -> Option<u32> {
         let mut steps = self.pending.iter().map(|entry| &entry.step);
         let next = steps.find(|step| {
             self.is_active()

@@ -23,13 +23,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const CLIENT_ACCESS_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl ActiveStep {
-    pub async fn restart_database(&self) -> Healing {
+    pub(crate) async fn restart_database(&self) -> Healing {
         // Starting a service creates its database login, so starts wait for the outage.
         let _supervised = self.context.progress().supervisor.supervised.lock().await;
         self.restart(self.context.database.first_node(), None).await
     }
 
-    pub async fn restart_broker(&self) -> Healing {
+    pub(crate) async fn restart_broker(&self) -> Healing {
         let nodes = &self.context.server.nodes;
         let leader = match self.step.fault {
             StepKind::LeaderLoss => Some(self.wait_for_replication(0).await?),
@@ -46,7 +46,7 @@ impl ActiveStep {
         Ok(proof)
     }
 
-    pub async fn lose_node(&self, cluster: &dyn Cluster, role: NodeRole) -> Healing {
+    pub(crate) async fn lose_node(&self, cluster: &dyn Cluster, role: NodeRole) -> Healing {
         let injection = self.injection();
         let loss = NodeLoss { injection, cluster, role, count: 1, how: self.step.down() };
         let active = async {
@@ -121,7 +121,7 @@ impl ActiveStep {
         elected.await.map_err(|timeout| EnvError::new("cluster", timeout))
     }
 
-    pub async fn partition(&self) -> Healing {
+    pub(crate) async fn partition(&self) -> Healing {
         let nodes = &self.context.server.nodes;
         let index = self.wait_for_replication(0).await?;
         let mut peers: Vec<_> = nodes.iter().map(Node::container).collect();
@@ -152,12 +152,12 @@ impl ActiveStep {
         })
     }
 
-    pub async fn unload(&self) -> Healing {
+    pub(crate) async fn unload(&self) -> Healing {
         self.administer(AdminAction::UnloadAndTrim).await;
         Ok(String::from("the broker reloads the topic on demand"))
     }
 
-    pub async fn move_topic(&self) -> Healing {
+    pub(crate) async fn move_topic(&self) -> Healing {
         self.administer(AdminAction::MoveTopic).await;
         self.release_frame();
         self.stay_active().await;

@@ -111,24 +111,24 @@ impl ActiveStep {
         }
     }
 
-    pub fn injection(&self) -> Injection<'_> {
+    pub(crate) fn injection(&self) -> Injection<'_> {
         Injection::new(&self.id, self.context.as_ref())
     }
 
     /// Ends a step that could not be injected, for example because of another fault.
-    pub fn record_not_injected(&self, reason: &str) -> Healing {
+    pub(crate) fn record_not_injected(&self, reason: &str) -> Healing {
         self.injection().record_action("not injected", Err(reason.to_owned()));
         Ok(String::from("nothing to heal"))
     }
 
     /// Lets the proxy continue with the frame that triggered the step.
-    pub fn release_frame(&self) {
+    pub(crate) fn release_frame(&self) {
         let released = &self.context.progress().chaos.released;
         released.send_if_modified(|step_ids| step_ids.insert(self.id.clone()));
     }
 
     /// Keeps the fault active for its duration, or until the schedule ends.
-    pub async fn stay_active(&self) -> Duration {
+    pub(crate) async fn stay_active(&self) -> Duration {
         let default = match self.step.fault {
             StepKind::Kill | StepKind::Terminate => Duration::ZERO,
             StepKind::Outage => Duration::from_secs(DEFAULT_OUTAGE_S),
@@ -142,7 +142,7 @@ impl ActiveStep {
         started.elapsed()
     }
 
-    pub async fn wait_for_reaction(&self, has_reacted: impl Fn() -> bool) -> bool {
+    pub(crate) async fn wait_for_reaction(&self, has_reacted: impl Fn() -> bool) -> bool {
         let chaos = &self.context.progress().chaos;
         wait_at_most(REACTION_TIMEOUT, || has_reacted() || chaos.has_ended()).await;
         has_reacted()
@@ -172,7 +172,7 @@ impl ActiveStep {
         Ok(())
     }
 
-    pub async fn start_process(&self, process: &Process) -> Healing {
+    pub(crate) async fn start_process(&self, process: &Process) -> Healing {
         // The lock excludes a restart by the supervisor, and a database outage.
         let _supervised = self.context.progress().supervisor.supervised.lock().await;
         if self.context.started_process(process).is_none() {

@@ -108,16 +108,16 @@ pub(super) fn quote_table(table: &TableName) -> String {
 
 impl Column {
     /// A `TINYINT` would run out of ids.
-    pub fn can_skip_ids(&self) -> bool {
+    pub(crate) fn can_skip_ids(&self) -> bool {
         self.is_auto_increment && self.data_type != "tinyint"
     }
 
-    pub fn is_temporal(&self) -> bool {
+    pub(crate) fn is_temporal(&self) -> bool {
         matches!(self.data_type.as_str(), "date" | "datetime" | "timestamp")
     }
 
     /// SQL for its exact value.
-    pub fn value(&self) -> String {
+    pub(crate) fn value(&self) -> String {
         let name = quote_identifier(&self.name);
         match self.data_type.as_str() {
             // The server prints a FLOAT with only six digits.
@@ -128,12 +128,12 @@ impl Column {
     }
 
     /// SQL for its value as bytes, whatever its collation.
-    pub fn bytes(&self) -> String {
+    pub(crate) fn bytes(&self) -> String {
         format!("CAST({} AS BINARY)", self.value())
     }
 
     /// Like `bytes`, but in hexadecimal, never NULL, and far below `max_allowed_packet`.
-    pub fn fingerprint(&self) -> String {
+    pub(crate) fn fingerprint(&self) -> String {
         let is_long = ["blob", "text", "json"].iter().any(|long| self.data_type.ends_with(long));
         let bytes = self.bytes();
         let hex = if is_long { format!("SHA2({bytes}, 256)") } else { format!("HEX({bytes})") };
@@ -141,7 +141,7 @@ impl Column {
     }
 
     /// An event's id stays recognisable, also inside binary data.
-    pub fn to_text(&self, value: &[u8]) -> String {
+    pub(crate) fn to_text(&self, value: &[u8]) -> String {
         let is_binary = self.data_type.ends_with("binary");
         let text = str::from_utf8(value).ok().filter(|text| !(is_binary && text.contains('\0')));
         match (text, <[u8; 16]>::try_from(value)) {

@@ -14,7 +14,7 @@ pub(super) struct CertificateProof<'a> {
 
 impl CertificateProof<'_> {
     /// Leaves a packet as it is unless it has the server's proof for one of the passwords.
-    pub fn replace_in(&self, packet: &mut [u8]) {
+    pub(crate) fn replace_in(&self, packet: &mut [u8]) {
         for password in self.passwords {
             let original = self.proof(password, self.server_certificate);
             if let Some(start) = memchr::memmem::find(packet, original.as_bytes()) {

@@ -38,29 +38,29 @@ pub(super) struct Relation<'a> {
 }
 
 impl Snapshots {
-    pub async fn connect(server: &StoreServer) -> Result<Self, ReadError> {
+    pub(crate) async fn connect(server: &StoreServer) -> Result<Self, ReadError> {
         let (initial, current) =
             tokio::try_join!(Client::connect(server), Client::connect(server))?;
         Ok(Self { initial, current })
     }
 
-    pub async fn keep_initial_state(&mut self) -> Result<(), ReadError> {
+    pub(crate) async fn keep_initial_state(&mut self) -> Result<(), ReadError> {
         let sql = "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY; SAVEPOINT unlocked";
         self.initial.rows(sql).await.map(drop)
     }
 
-    pub async fn begin_reading(&mut self) -> Result<(), ReadError> {
+    pub(crate) async fn begin_reading(&mut self) -> Result<(), ReadError> {
         self.current.rows("START TRANSACTION READ ONLY").await.map(drop)
     }
 
     /// Releases the metadata locks, which would block a service's DDL.
-    pub async fn end_reading(&mut self) -> Result<(), ReadError> {
+    pub(crate) async fn end_reading(&mut self) -> Result<(), ReadError> {
         self.current.rows("ROLLBACK").await?;
         self.initial.rows("ROLLBACK TO SAVEPOINT unlocked").await.map(drop)
     }
 
     /// 0 if the initial rows are not available, so that every row counts as new.
-    pub async fn initial_count(&mut self, table: Relation<'_>) -> Result<u64, ReadError> {
+    pub(crate) async fn initial_count(&mut self, table: Relation<'_>) -> Result<u64, ReadError> {
         if !table.status.has_snapshots {
             return Ok(0);
         }
@@ -71,7 +71,7 @@ impl Snapshots {
     }
 
     /// See [`Seed::digests`].
-    pub async fn initial_digests(
+    pub(crate) async fn initial_digests(
         &mut self,
         table: Relation<'_>,
     ) -> Result<BTreeMap<String, String>, ReadError> {
@@ -84,7 +84,7 @@ impl Snapshots {
     }
 
     /// `None` if there are too many new rows, or too many rows in changed buckets.
-    pub async fn changes(
+    pub(crate) async fn changes(
         &mut self,
         table: Relation<'_>,
         initial_count: u64,
@@ -129,13 +129,13 @@ pub(super) fn is_large(initial_count: u64) -> bool {
 }
 
 impl Relation<'_> {
-    pub async fn count(self, client: &mut Client) -> Result<u64, ReadError> {
+    pub(crate) async fn count(self, client: &mut Client) -> Result<u64, ReadError> {
         let rows = client.texts::<1>(&self.select("COUNT(*)", "")).await?;
         rows.first().and_then(|[count]| count.parse().ok()).ok_or(ReadError::UnexpectedResult)
     }
 
     /// `None` if there are too many.
-    pub async fn rows(
+    pub(crate) async fn rows(
         self,
         client: &mut Client,
         filter: &str,
@@ -181,7 +181,7 @@ impl Changes {
     }
 
     /// The fewest row changes that explain it.
-    pub fn writes(&self) -> u64 {
+    pub(crate) fn writes(&self) -> u64 {
         self.removed.len().max(self.added.len()) as u64
     }
 }

@@ -45,7 +45,7 @@ pub(super) enum ReadError {
 }
 
 impl ReadError {
-    pub fn server_error_number(&self) -> Option<u16> {
+    pub(crate) fn server_error_number(&self) -> Option<u16> {
         let Self::Query(sqlx::Error::Database(error)) = self else { return None };
         error.try_downcast_ref::<MySqlDatabaseError>().map(MySqlDatabaseError::number)
     }
@@ -54,7 +54,7 @@ impl ReadError {
 pub(super) struct Client(MySqlConnection);
 
 impl Client {
-    pub async fn connect(server: &StoreServer) -> Result<Self, ReadError> {
+    pub(crate) async fn connect(server: &StoreServer) -> Result<Self, ReadError> {
         let mut first_error = None;
         for options in connection_options(server) {
             match timeout(CONNECT_TIMEOUT, options.connect()).await? {
@@ -69,14 +69,14 @@ impl Client {
         Err(first_error.map_or(ReadError::UnexpectedResult, ReadError::Login))
     }
 
-    pub async fn rows(&mut self, sql: &str) -> Result<Vec<RawRow>, ReadError> {
+    pub(crate) async fn rows(&mut self, sql: &str) -> Result<Vec<RawRow>, ReadError> {
         let query = self.0.fetch_all(AssertSqlSafe(sql.to_owned()));
         let rows = timeout(QUERY_TIMEOUT, query).await??;
         Ok(rows.iter().map(raw_values).collect::<Result<_, _>>()?)
     }
 
     /// For a user's query, whose errors are a result too.
-    pub async fn outcome_of(&mut self, sql: &str) -> Result<QueryOutcome, ReadError> {
+    pub(crate) async fn outcome_of(&mut self, sql: &str) -> Result<QueryOutcome, ReadError> {
         let query = self.0.fetch_all(AssertSqlSafe(sql.to_owned()));
         match timeout(QUERY_TIMEOUT, query).await? {
             Ok(rows) => {
@@ -91,7 +91,7 @@ impl Client {
     }
 
     /// NULL is an empty string.
-    pub async fn texts<const N: usize>(
+    pub(crate) async fn texts<const N: usize>(
         &mut self,
         sql: &str,
     ) -> Result<Vec<[String; N]>, ReadError> {

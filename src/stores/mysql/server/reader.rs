@@ -32,7 +32,7 @@ struct DerivedWrites {
 }
 
 impl Reader {
-    pub async fn start(
+    pub(crate) async fn start(
         server: &StoreServer,
         proxied_writes: Arc<WriteCounts>,
     ) -> Result<Self, ReadError> {
@@ -49,7 +49,10 @@ impl Reader {
     }
 
     /// The tables have their rows only if there is a `check`.
-    pub async fn read(&mut self, check: Option<&StateSpec>) -> Result<Vec<Table>, ReadError> {
+    pub(crate) async fn read(
+        &mut self,
+        check: Option<&StateSpec>,
+    ) -> Result<Vec<Table>, ReadError> {
         let statuses = catalog::tables(&mut self.snapshots.current).await?;
         let Some(spec) = check else {
             let known = statuses.iter().map(|status| self.known_table(status)).collect();

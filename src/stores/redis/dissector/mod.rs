@@ -49,7 +49,7 @@ fn has_label(response: Value<'_>, suffix: &[u8]) -> bool {
 }
 
 impl RedisDissector {
-    pub fn new(usage: SharedUsage) -> Self {
+    pub(crate) fn new(usage: SharedUsage) -> Self {
         Self { usage, ..Self::default() }
     }
 

@@ -54,7 +54,12 @@ pub(super) struct Session {
 }
 
 impl Session {
-    pub fn send(&mut self, command: &Command<'_>, bytes: &[u8], index: &EventIndex) -> Request {
+    pub(crate) fn send(
+        &mut self,
+        command: &Command<'_>,
+        bytes: &[u8],
+        index: &EventIndex,
+    ) -> Request {
         let mut request = Request {
             command: SentCommand { database: self.database, bytes: bytes.to_vec() },
             class: command.class,
@@ -117,7 +122,7 @@ impl Session {
     }
 
     /// Must see each command once.
-    pub fn expects_response(&mut self, command: &Command<'_>) -> bool {
+    pub(crate) fn expects_response(&mut self, command: &Command<'_>) -> bool {
         let previous = self.replies;
         if command.name == "CLIENT" && command.position("REPLY") == Some(0) {
             self.replies = match (command.position("ON"), command.position("SKIP")) {
@@ -133,7 +138,7 @@ impl Session {
         previous == Replies::On
     }
 
-    pub fn has_queued_write(&self) -> bool {
+    pub(crate) fn has_queued_write(&self) -> bool {
         self.queue.as_ref().is_some_and(|queue| queue.has_write)
     }
 }

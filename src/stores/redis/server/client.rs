@@ -23,7 +23,7 @@ pub(super) struct Endpoint {
 }
 
 impl Endpoint {
-    pub async fn connect(
+    pub(crate) async fn connect(
         &self,
         protocol: ProtocolVersion,
         config: AsyncConnectionConfig,
@@ -60,11 +60,11 @@ fn pipeline_in(database: usize) -> Pipeline {
 }
 
 impl Client {
-    pub async fn connect(endpoint: &Endpoint) -> RedisResult<Self> {
+    pub(crate) async fn connect(endpoint: &Endpoint) -> RedisResult<Self> {
         endpoint.connect(ProtocolVersion::RESP2, AsyncConnectionConfig::new()).await.map(Self)
     }
 
-    pub async fn status(&mut self) -> RedisResult<Status> {
+    pub(crate) async fn status(&mut self) -> RedisResult<Status> {
         let info: String = redis::cmd("INFO").query_async(&mut self.0).await?;
         let parse_size = |line: &str| -> Option<(usize, usize)> {
             let (database, counts) = line.strip_prefix("db")?.split_once(":keys=")?;
@@ -75,7 +75,7 @@ impl Client {
         Ok(Status { is_replica, key_count: sizes.iter().sum(), databases })
     }
 
-    pub async fn all_keys(&mut self) -> RedisResult<BTreeSet<Key>> {
+    pub(crate) async fn all_keys(&mut self) -> RedisResult<BTreeSet<Key>> {
         let mut keys = BTreeSet::new();
         let databases = self.status().await?.databases;
         for database in databases {
@@ -96,7 +96,10 @@ impl Client {
     }
 
     /// A key that does not exist has no entry.
-    pub async fn read(&mut self, keys: BTreeSet<Key>) -> RedisResult<Vec<(Key, Option<Entry>)>> {
+    pub(crate) async fn read(
+        &mut self,
+        keys: BTreeSet<Key>,
+    ) -> RedisResult<Vec<(Key, Option<Entry>)>> {
         let keys = Vec::from_iter(keys);
         let by_database = keys.chunk_by(|left, right| left.database == right.database);
         let batches = Vec::from_iter(by_database.flat_map(|keys| keys.chunks(KEYS_PER_REQUEST)));

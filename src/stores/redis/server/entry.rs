@@ -33,7 +33,7 @@ pub(super) enum DataType {
 }
 
 impl DataType {
-    pub fn named(name: &str) -> Self {
+    pub(crate) fn named(name: &str) -> Self {
         match name {
             "none" => Self::Absent,
             "string" => Self::String,
@@ -49,7 +49,7 @@ impl DataType {
     }
 
     /// The command that reads a whole key, and the arguments after the key.
-    pub fn query(self) -> (&'static str, &'static [&'static str]) {
+    pub(crate) fn query(self) -> (&'static str, &'static [&'static str]) {
         match self {
             Self::Absent => ("EXISTS", &[]),
             Self::String => ("GET", &[]),
@@ -83,7 +83,11 @@ pub(super) struct Entry {
 impl Entry {
     /// From the RESP2 responses to [`DataType::query`] and `PTTL`. Positions in a list and ids in a
     /// stream are left out, because the events of different partitions come in any order.
-    pub fn new(data_type: DataType, content: &Value, time_to_live_ms: &Value) -> Option<Self> {
+    pub(crate) fn new(
+        data_type: DataType,
+        content: &Value,
+        time_to_live_ms: &Value,
+    ) -> Option<Self> {
         let time_to_live = match *time_to_live_ms {
             Value::Int(NO_SUCH_KEY) => return None,
             Value::Int(left_ms) => u64::try_from(left_ms).ok().map(Duration::from_millis),
@@ -110,11 +114,11 @@ impl Entry {
         Some(Self { data_type, items, time_to_live })
     }
 
-    pub fn expires_within(&self, limit: Duration) -> bool {
+    pub(crate) fn expires_within(&self, limit: Duration) -> bool {
         self.time_to_live.is_some_and(|left| left <= limit)
     }
 
-    pub fn is_short_lived(&self) -> bool {
+    pub(crate) fn is_short_lived(&self) -> bool {
         self.expires_within(SHORT_KEY_LIFE)
     }
 }

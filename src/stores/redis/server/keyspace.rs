@@ -31,7 +31,7 @@ pub(super) struct ChangedKey {
 }
 
 impl ChangedKey {
-    pub fn is_short_lived(&self) -> bool {
+    pub(crate) fn is_short_lived(&self) -> bool {
         self.entry.as_ref().map_or(self.had_expiry, Entry::is_short_lived)
     }
 }
@@ -41,11 +41,11 @@ impl Keyspace {
         self.groups.entry(key.table()).or_default()
     }
 
-    pub fn add_initial(&mut self, key: Key, entry: Entry) {
+    pub(crate) fn add_initial(&mut self, key: Key, entry: Entry) {
         self.group(&key).initial.insert(key, entry);
     }
 
-    pub fn note_notification(&mut self, key: Key, change: &str) {
+    pub(crate) fn note_notification(&mut self, key: Key, change: &str) {
         if matches!(change, "new" | "keymiss") || change.starts_with("xgroup-") {
             return;
         }
@@ -61,7 +61,7 @@ impl Keyspace {
     }
 
     /// Stores what has been read. A change without a notification counts as one write.
-    pub fn update(&mut self, key: Key, entry: Option<Entry>) {
+    pub(crate) fn update(&mut self, key: Key, entry: Option<Entry>) {
         let is_notified = self.stale.remove(&key);
         let group = self.group(&key);
         let previous = match group.changed.get(&key) {
@@ -79,7 +79,7 @@ impl Keyspace {
         changed.entry = entry;
     }
 
-    pub fn existing_keys(&self) -> impl Iterator<Item = &Key> {
+    pub(crate) fn existing_keys(&self) -> impl Iterator<Item = &Key> {
         self.groups.values().flat_map(|group| {
             let unchanged = group.initial.keys().filter(|key| !group.changed.contains_key(*key));
             let changed = group.changed.iter().filter(|(_, changed)| changed.entry.is_some());

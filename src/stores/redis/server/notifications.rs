@@ -34,7 +34,7 @@ fn reports_every_change(flags: &str) -> bool {
 
 impl Notifications {
     /// `None` if the project uses only some notifications, because more could change its behaviour.
-    pub async fn subscribe(endpoint: &Endpoint) -> RedisResult<Option<Self>> {
+    pub(crate) async fn subscribe(endpoint: &Endpoint) -> RedisResult<Option<Self>> {
         let (sender, messages) = unbounded_channel::<PushInfo>();
         let config = AsyncConnectionConfig::new().set_push_sender(sender);
         let mut connection = endpoint.connect(ProtocolVersion::RESP3, config).await?;
@@ -49,12 +49,12 @@ impl Notifications {
     }
 
     /// Whether they still arrive. The server sends all earlier ones before it answers this.
-    pub async fn catch_up(&mut self) -> bool {
+    pub(crate) async fn catch_up(&mut self) -> bool {
         current_flags(&mut self.connection).await.is_ok_and(|flags| reports_every_change(&flags))
     }
 
     /// Each key with the name of its change, such as `hset`.
-    pub fn drain(&mut self) -> impl Iterator<Item = (Key, String)> {
+    pub(crate) fn drain(&mut self) -> impl Iterator<Item = (Key, String)> {
         std::iter::from_fn(|| self.messages.try_recv().ok()).filter_map(|push| parse(&push.data))
     }
 }

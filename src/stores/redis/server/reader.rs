@@ -30,7 +30,7 @@ async fn log_in(address: SocketAddr, login: Login) -> RedisResult<(Endpoint, Sta
 
 impl Reader {
     /// If no login works, the error is that of connecting without one.
-    pub async fn connect(address: SocketAddr, logins: Vec<Login>) -> RedisResult<Self> {
+    pub(crate) async fn connect(address: SocketAddr, logins: Vec<Login>) -> RedisResult<Self> {
         let mut outcome = log_in(address, Login::default()).await;
         for login in logins {
             if outcome.is_err() {
@@ -47,7 +47,7 @@ impl Reader {
         Ok(Self { keyspace, endpoint, is_replica, notifications, has_scanned: false })
     }
 
-    pub async fn keep_initial_state(&mut self) -> RedisResult<()> {
+    pub(crate) async fn keep_initial_state(&mut self) -> RedisResult<()> {
         if self.is_replica {
             return Ok(());
         }
@@ -62,7 +62,7 @@ impl Reader {
         Ok(())
     }
 
-    pub async fn refresh(&mut self, is_for_comparison: bool) -> RedisResult<()> {
+    pub(crate) async fn refresh(&mut self, is_for_comparison: bool) -> RedisResult<()> {
         self.take_notifications().await;
         let mut needs_scan = self.notifications.is_none() || !self.has_scanned;
         let is_current = !needs_scan && !is_for_comparison && self.keyspace.stale.is_empty();

@@ -27,13 +27,13 @@ const MAX_INCLUDE_DEPTH: usize = 8;
 /// A file of reusable YAML fragments that suites include.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct FragmentsFile {
+pub(crate) struct FragmentsFile {
     /// Identifies a fragments file.
     pub kind: FragmentsKind,
     /// Other fragments files to include, relative to this file.
     #[serde(default)]
     #[schemars(with = "Vec<String>")]
-    pub include: Vec<IgnoredAny>,
+    pub(crate) include: Vec<IgnoredAny>,
     /// Fragments by name. Each needs a YAML anchor with the same name.
     #[schemars(with = "BTreeMap<String, AnyFragment>")]
     pub fragments: BTreeMap<String, IgnoredAny>,
@@ -42,7 +42,7 @@ pub struct FragmentsFile {
 /// Marker: `kind: fragments`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum FragmentsKind {
+pub(crate) enum FragmentsKind {
     /// Reusable YAML fragments that suites include.
     Fragments,
 }

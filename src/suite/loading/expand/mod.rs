@@ -12,7 +12,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use granit_parser::StructureStyle;
-pub use include::FragmentsFile;
+pub(crate) use include::FragmentsFile;
 use include::IncludedFile;
 pub(in crate::suite) use include::{FileLocation, IncludeCache};
 use outline::{Content, Node, Outline};
@@ -27,7 +27,7 @@ pub(in crate::suite) const MAX_EXPANDED_BYTES: usize = 4 * 1024 * 1024;
 
 /// The variable values of one scenario that was generated from a scenario in a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Combination {
+pub(crate) struct Combination {
     /// The index of the original scenario in its file.
     pub(in crate::suite) scenario_index: usize,
     /// The text that the axes append to the scenario's id.

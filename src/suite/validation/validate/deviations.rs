@@ -181,7 +181,7 @@ pub(super) fn validate_versions(
 
 /// Returns a problem for each known deviation that expires more than two years after `today`,
 /// because it would never be reviewed.
-pub fn validate_expiry_dates(loaded: &LoadedFiles, today: Date) -> Vec<Problem> {
+pub(crate) fn validate_expiry_dates(loaded: &LoadedFiles, today: Date) -> Vec<Problem> {
     let latest = today.saturating_add(MAX_EXPIRY_YEARS.years());
     let mut problems = Vec::new();
     for (location, ScenarioDeviationSpec { expires, .. }) in all_deviations(loaded) {

@@ -32,7 +32,7 @@ mod workers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use deviations::validate_expiry_dates;
+pub(crate) use deviations::validate_expiry_dates;
 
 use super::location::Location;
 use crate::names::ServerKind;

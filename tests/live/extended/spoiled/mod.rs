@@ -8,8 +8,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ackproof::names::BrokerKind;
-use ackproof::wait::{self, PollOutcome};
+use ackproof::internals::{BrokerKind, PollOutcome, wait_until};
 use futures_util::StreamExt;
 use kafka_protocol::messages::ApiKey;
 use parking_lot::Mutex;
@@ -40,7 +39,7 @@ async fn run_through_proxy(broker_port: u16, spoiler: Spoiler) -> (CliOutput, u3
     command.stdout(Stdio::from(log_file.try_clone().expect("a file"))).stderr(log_file);
     let runner = Mutex::new(command.spawn().expect("ackproof starts"));
     let deadline = Instant::now() + RUN_LIMIT;
-    let status = wait::until("the run to end", deadline, Duration::from_millis(100), || async {
+    let status = wait_until("the run to end", deadline, Duration::from_millis(100), || async {
         match runner.lock().try_wait().expect("a child process") {
             Some(status) => PollOutcome::Done(status),
             None => PollOutcome::NotYet(String::from("it is running")),

@@ -1,9 +1,10 @@
 //! Cases for the checks that apply to every scenario: `published`, `settled`, `links_only` and
 //! `hot_loop`.
 
-use ackproof::checks::AlwaysOn;
-use ackproof::evidence::event::{Event, Exit, LogEntry, PlannedEvent, ReadKind, SettleStep};
-use ackproof::names::{CallOutcome, EvidenceSource, Failpoint, Role, TopicRole};
+use ackproof::internals::{
+    AlwaysOn, CallOutcome, Event, EvidenceSource, Exit, Failpoint, LogEntry, PlannedEvent,
+    ReadKind, Role, SettleStep, TopicRole,
+};
 
 use super::{CONSUMER, CaseGroup, DLQ, REDRIVER, RESTARTED, default_scope, two_on_kafka};
 use crate::histories::AnyCheck;

@@ -1,8 +1,7 @@
 //! Cases for the checks of business results (`issued`, `charges`, `sums`) and of database cost
 //! (`statements`, `lookups`).
 
-use ackproof::evidence::event::{Event, PlannedEvent};
-use ackproof::names::{CallOutcome, EvidenceSource, Role};
+use ackproof::internals::{CallOutcome, Event, EvidenceSource, PlannedEvent, Role};
 
 use super::{CONSUMER, CaseGroup, REDRIVER, RESTARTED, default_scope, is_settle_step};
 use crate::history_builder::*;

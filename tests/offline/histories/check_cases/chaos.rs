@@ -1,9 +1,7 @@
 //! Cases for the checks of chaos runs: `offsets`, `recovery`, `reads` and `order` by first effect.
 
-use ackproof::evidence::cursor::Cursor;
-use ackproof::evidence::event::{Event, ReadKind};
-use ackproof::names::TopicRole::Source;
-use ackproof::names::{Failpoint, Role};
+use ackproof::internals::TopicRole::Source;
+use ackproof::internals::{Cursor, Event, Failpoint, ReadKind, Role};
 
 use super::{CONSUMER, CaseGroup, default_scope};
 use crate::history_builder::*;

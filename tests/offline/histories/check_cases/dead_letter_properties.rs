@@ -4,10 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use ackproof::evidence::event::{
-    CallResult, Event, FailpointHit, HISTORY_VERSION, LogEntry, ReadKind,
+use ackproof::internals::{
+    CallOutcome, CallResult, Event, EvidenceSource, FailpointHit, HISTORY_VERSION, LogEntry,
+    Operation, ReadKind, Role, TopicRole,
 };
-use ackproof::names::{CallOutcome, EvidenceSource, Operation, Role, TopicRole};
 
 use super::{CONSUMER, CaseGroup, DLQ, REDRIVER, RESTARTED, default_scope};
 use crate::history_builder::*;

@@ -1,8 +1,10 @@
 //! Cases for the checks of the DLQ and of redrives: `dead_letters`, `unretained`, `not_advanced`
 //! and `redrive_known`.
 
-use ackproof::evidence::event::{Event, FaultStage, LogEntry, ProbeTiming, ReadKind};
-use ackproof::names::{CallOutcome, EvidenceSource, Failpoint, Operation, Role, TopicRole};
+use ackproof::internals::{
+    CallOutcome, Event, EvidenceSource, Failpoint, FaultStage, LogEntry, Operation, ProbeTiming,
+    ReadKind, Role, TopicRole,
+};
 
 use super::redelivery::received_at;
 use super::{CONSUMER, CaseGroup, DLQ, REDRIVER, RESTARTED, default_scope, is_end_of_read};

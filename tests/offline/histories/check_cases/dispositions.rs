@@ -4,10 +4,9 @@
 //!
 //! A message's position is `partition@offset` on Kafka and `ledger:entry` on Pulsar.
 
-use ackproof::checks::Scope;
-use ackproof::evidence::cursor::{Cursor, SharePartitionState};
-use ackproof::evidence::event::{Event, ReadKind};
-use ackproof::names::{CallOutcome, Operation, TopicRole};
+use ackproof::internals::{
+    CallOutcome, Cursor, Event, Operation, ReadKind, Scope, SharePartitionState, TopicRole,
+};
 
 use super::{CONSUMER, CaseGroup, DLQ, RESTARTED, default_scope, is_end_of_read, is_settle_step};
 use crate::history_builder::*;

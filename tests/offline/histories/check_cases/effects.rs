@@ -1,9 +1,9 @@
 //! Cases for the checks that count per event: `effects`, `deliveries` and `drained`.
 
-use ackproof::checks::FindingResult;
-use ackproof::evidence::cursor::{Cursor, SharePartitionState};
-use ackproof::evidence::event::{Event, FaultStage, LogEntry, ProbeTiming, ReadKind, SettleStep};
-use ackproof::names::{CallOutcome, EvidenceSource, Failpoint, Role, TopicRole};
+use ackproof::internals::{
+    CallOutcome, Cursor, Event, EvidenceSource, Failpoint, FaultStage, FindingResult, LogEntry,
+    ProbeTiming, ReadKind, Role, SettleStep, SharePartitionState, TopicRole,
+};
 
 use super::{CONSUMER, CaseGroup, REDRIVER, RESTARTED, default_scope, two_on_kafka};
 use crate::history_builder::*;

@@ -1,8 +1,7 @@
 //! Cases for checks of the state after a unit or a phase: `acknowledged`, `answers`, `effects`
 //! with `after`, `balance` and `numbers`.
 
-use ackproof::evidence::event::{Event, ReadKind};
-use ackproof::names::{CallOutcome, EvidenceSource, Operation, TopicRole};
+use ackproof::internals::{CallOutcome, Event, EvidenceSource, Operation, ReadKind, TopicRole};
 
 use super::{CONSUMER, CaseGroup, DLQ, REDRIVER, default_scope, two_on_kafka};
 use crate::history_builder::*;

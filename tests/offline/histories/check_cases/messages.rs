@@ -4,10 +4,10 @@
 //! Kafka keeps acknowledged messages, whereas Pulsar may trim them. The same missing message can
 //! therefore be a failure on Kafka and inconclusive on Pulsar.
 
-use ackproof::checks::Scope;
-use ackproof::evidence::cursor::Cursor;
-use ackproof::evidence::event::{Event, FaultStage, LogEntry, ReadKind, TopicCounts};
-use ackproof::names::{CallOutcome, EvidenceSource, Failpoint, Operation, Role, TopicRole};
+use ackproof::internals::{
+    CallOutcome, Cursor, Event, EvidenceSource, Failpoint, FaultStage, LogEntry, Operation,
+    ReadKind, Role, Scope, TopicCounts, TopicRole,
+};
 
 use super::{
     CONSUMER, CaseGroup, DLQ, REDRIVER, RESTARTED, default_scope, is_end_of_read, two_on_kafka,

@@ -22,9 +22,7 @@ mod upgrades;
 
 use std::collections::BTreeSet;
 
-use ackproof::checks::{CheckSpec, FindingResult, Scope};
-use ackproof::evidence::event::Event;
-use ackproof::names::{EvidenceSource, TopicRole};
+use ackproof::internals::{CheckSpec, Event, EvidenceSource, FindingResult, Scope, TopicRole};
 pub use finding_texts::FINDING_TEXTS;
 
 use crate::histories::{AnyCheck, ScopedCheck};

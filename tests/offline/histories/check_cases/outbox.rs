@@ -1,10 +1,10 @@
 //! Cases for the checks of a transactional outbox (`announced`, `outbox_status`, `envelope`), and
 //! for how `conserved` and `drained` treat an unpublished outbox row.
 
-use ackproof::checks::Scope;
-use ackproof::evidence::event::{Event, LogEntry};
-use ackproof::names::RowStatus::{Dead, Failed, Pending, Published};
-use ackproof::names::{CallOutcome, EvidenceSource, Operation, RowStatus, TopicRole};
+use ackproof::internals::RowStatus::{Dead, Failed, Pending, Published};
+use ackproof::internals::{
+    CallOutcome, Event, EvidenceSource, LogEntry, Operation, RowStatus, Scope, TopicRole,
+};
 
 use super::{CONSUMER, CaseGroup, default_scope};
 use crate::history_builder::*;

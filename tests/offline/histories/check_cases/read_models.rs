@@ -1,8 +1,7 @@
 //! Cases for the checks of read models: `agrees`, `reconciled`, and `conserved` for an event that a
 //! newer one superseded. Events 1 and 3 have the key `k1`, and event 2 has `k0`.
 
-use ackproof::evidence::event::Event;
-use ackproof::names::{EvidenceSource, TopicRole};
+use ackproof::internals::{Event, EvidenceSource, TopicRole};
 
 use super::{CONSUMER, CaseGroup, default_scope, is_settle_step};
 use crate::history_builder::*;

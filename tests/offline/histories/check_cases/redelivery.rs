@@ -1,9 +1,9 @@
 //! Cases for the checks of redelivery: `redelivery_counts`, `gaps` and `not_redelivered`.
 
-use ackproof::evidence::event::{
-    CallResult, Event, FailpointHit, FaultProbe, ProbeTiming, ReadKind,
+use ackproof::internals::{
+    CallOutcome, CallResult, Event, EvidenceSource, Failpoint, FailpointHit, FaultProbe, Operation,
+    ProbeTiming, ReadKind, Role, TopicRole,
 };
-use ackproof::names::{CallOutcome, EvidenceSource, Failpoint, Operation, Role, TopicRole};
 
 use super::{CONSUMER, CaseGroup, REDRIVER, RESTARTED, default_scope, two_on_pulsar};
 use crate::history_builder::*;

@@ -3,8 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ackproof::evidence::hashing::sha256_of;
-use ackproof::names::serialized_name;
+use ackproof::internals::{serialized_name, sha256_of};
 use serde_json::Value;
 
 use super::CheckCase;

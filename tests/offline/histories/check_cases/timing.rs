@@ -1,9 +1,9 @@
 //! Cases for the checks that depend on when something happened: `overlap`, `within_limit`,
 //! `progress` and `gives_up`.
 
-use ackproof::checks::Scope;
-use ackproof::evidence::event::{Event, Exit, FaultStage, ProbeTiming, ReadKind};
-use ackproof::names::{EvidenceSource, Failpoint, Role};
+use ackproof::internals::{
+    Event, EvidenceSource, Exit, Failpoint, FaultStage, ProbeTiming, ReadKind, Role, Scope,
+};
 
 use super::{CaseGroup, default_scope};
 use crate::history_builder::*;

@@ -1,15 +1,11 @@
 //! Cases for the checks of broker upgrades: `takes_over` (the new version accepts the data) and
 //! `survives` (messages, offsets and settings are unchanged).
 
-use ackproof::checks::Scope;
-use ackproof::evidence::cursor::Cursor;
-use ackproof::evidence::event::{ContainerState, Event, FaultStage, LogEntry, ReadKind};
-use ackproof::names::{EvidenceSource, Properties, ServerKind, TopicRole};
-use ackproof::spec::FaultSpec;
-use ackproof::spec::cut::ServerRole;
-use ackproof::spec::restart::ShutdownMode;
-use ackproof::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome, UpgradeSide};
-use ackproof::suite::duration::DurationSpec;
+use ackproof::internals::{
+    ContainerState, Cursor, DurationSpec, Event, EvidenceSource, FaultSpec, FaultStage, LogEntry,
+    Properties, ReadKind, Scope, ServerKind, ServerRole, ServerUpgradePath, ShutdownMode, SwapSpec,
+    TopicRole, UpgradeOutcome, UpgradeSide,
+};
 
 use super::{CONSUMER, CaseGroup, DLQ, RESTARTED, default_scope};
 use crate::history_builder::*;

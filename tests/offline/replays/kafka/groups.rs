@@ -1,7 +1,6 @@
 //! Fixed and buggy histories of the Kafka bug reports about offsets, consumer groups and producers.
 
-use ackproof::evidence::event::{Event, FailpointHit, ProbeTiming};
-use ackproof::names::{CallOutcome, Failpoint};
+use ackproof::internals::{CallOutcome, Event, Failpoint, FailpointHit, ProbeTiming};
 
 use super::*;
 

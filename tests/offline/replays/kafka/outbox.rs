@@ -1,9 +1,9 @@
 //! Fixed and buggy histories of the Kafka bug reports about application patterns: DLQs, outbox
 //! relays, inboxes and redrives.
 
-use ackproof::evidence::cursor::Cursor;
-use ackproof::evidence::event::{Event, ProbeTiming, ReadKind};
-use ackproof::names::{CallOutcome, Failpoint, Operation, TopicRole};
+use ackproof::internals::{
+    CallOutcome, Cursor, Event, Failpoint, Operation, ProbeTiming, ReadKind, TopicRole,
+};
 
 use super::*;
 

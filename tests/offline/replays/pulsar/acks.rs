@@ -1,8 +1,6 @@
 //! Fixed and buggy histories of the Pulsar bug reports about ACKs, delays and redelivery.
 
-use ackproof::evidence::cursor::{Cursor, EntryId};
-use ackproof::evidence::event::{Event, TopicCounts};
-use ackproof::names::{CallOutcome, Failpoint};
+use ackproof::internals::{CallOutcome, Cursor, EntryId, Event, Failpoint, TopicCounts};
 
 use super::*;
 

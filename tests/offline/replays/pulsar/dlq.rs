@@ -1,8 +1,6 @@
 //! Fixed and buggy histories of the Pulsar bug reports about the DLQ and the attempts before it.
 
-use ackproof::evidence::cursor::Cursor;
-use ackproof::evidence::event::{Event, FailpointHit, ReadKind};
-use ackproof::names::{Failpoint, TopicRole};
+use ackproof::internals::{Cursor, Event, Failpoint, FailpointHit, ReadKind, TopicRole};
 
 use super::*;
 

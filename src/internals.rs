@@ -1,0 +1,111 @@
+//! The items that the binary, the integration tests, the fuzzers and the benchmarks import.
+//!
+//! They are no part of the library's interface. The compiler cannot tell whether an item in this
+//! list is used, so remove each one together with its last import.
+
+pub use crate::checks::drained::DrainedSpec;
+pub use crate::checks::effects::EffectsSpec;
+pub use crate::checks::queries::audited_changes;
+pub use crate::checks::{
+    AlwaysOn, Bound, CHECKS, CheckSpec, Finding, FindingResult, Pin, PinSubject, Scope, check_names,
+};
+pub use crate::crash::{SweepMode, plan_crash_points, plan_recording, recorded_round_trips};
+pub use crate::evidence::History;
+pub use crate::evidence::cursor::{Cursor, EntryId, SharePartitionState};
+pub use crate::evidence::event::{
+    AttestedComponent, AttestedVersion, AuditRow, CallResult, ContainerState, Event, Exit,
+    FailpointHit, FaultProbe, FaultStage, FaultStep, HISTORY_VERSION, LogEntry, PlannedEvent,
+    ProbeTiming, Process, ReadKind, Record, SettleStep, TopicCounts,
+};
+pub use crate::evidence::hashing::{sha256_of, sha256_of_file};
+pub use crate::names::{
+    BrokerKind, CallOutcome, EventSet, EvidenceSource, Failpoint, ID_PATTERN, Level, Operation,
+    Properties, Role, RowStatus, ServerKind, TopicRole, serialized_name,
+};
+pub use crate::plan::{
+    Cell, ClientPin, ComputedWait, ControlRef, CrashPoint, Expectation, FrameSide, KnownIssue,
+    LeaseKind, PLAN_VERSION, RepeatedRuns, ServerKey, SubjectMode, Unit, UnitKind,
+};
+pub use crate::process::sockets::SocketOwner;
+pub use crate::proxy::{FrameInjection, ProxyHooks, ProxyListener};
+pub use crate::reports::client_comparison::{ClientComparison, ComparisonRow};
+pub use crate::reports::conformance::{Conformance, Implementation, LevelResult};
+pub use crate::reports::console::{Style, render as render_console};
+pub use crate::reports::diff::{
+    Budgets, Diff, DiffOptions, Report as DiffReport, Verdict as DiffVerdict,
+};
+pub use crate::reports::html::{Logs, render as render_html};
+pub use crate::reports::json::{Document, document as json_document, render as render_json};
+pub use crate::reports::junit::render as render_junit;
+pub use crate::reports::logs::{LogTail, tails as log_tails};
+pub use crate::reports::markdown::render as render_markdown;
+pub use crate::reports::write_all as write_reports;
+pub use crate::saved::{read_evidence, read_plan};
+pub use crate::spec::admin::{AdminAction, AdminSpec};
+pub use crate::spec::barrier::BarrierSpec;
+pub use crate::spec::cut::{Bandwidth, CutSpec, CutTrigger, NetworkFault, ServerRole};
+pub use crate::spec::frame::{
+    AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec, FrameTrigger,
+};
+pub use crate::spec::freeze::FreezeSpec;
+pub use crate::spec::kill::{AfterKill, KillSpec};
+pub use crate::spec::restart::{RestartSpec, ShutdownMode};
+pub use crate::spec::stall::{StallEnd, StallSpec};
+pub use crate::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome, UpgradeSide};
+pub use crate::spec::withhold::{WithheldResource, WithholdSpec};
+pub use crate::spec::{EventRef, FailpointTrigger, FaultSpec};
+pub use crate::suite::control_spec::Defect;
+pub use crate::suite::descriptions::CLAUSES as CLAUSE_DESCRIPTIONS;
+pub use crate::suite::deviations::{DeviationFrequency, DeviationsFile};
+pub use crate::suite::duration::DurationSpec;
+pub use crate::suite::effective_scenario::EffectiveScenario;
+pub use crate::suite::handler::{CRASH_EXIT_CODE, FATAL_EXIT_CODE};
+pub use crate::suite::manifest::{MissingCapability, WorkerManifest, load as load_manifest};
+pub use crate::suite::model::{
+    DeadLetterTopology, Destination, Limits, PhaseEndCondition, ResourcePresence, Scenario,
+    SubscriptionType, SuiteFile, Topology, Workload,
+};
+pub use crate::suite::options::WORKER_OPTIONS;
+pub use crate::suite::pins::{PinsFile, ProfileFile};
+pub use crate::suite::problem::suggest;
+pub use crate::suite::rule::{Rule, Severity};
+pub use crate::suite::schema::{FileKind, expanded_schema, schema, schema_of};
+pub use crate::suite::vocabulary::{CAPABILITIES, CLAUSES, is_id, patterns};
+pub use crate::suite::workload::{RepeatPayload, RepeatPublish};
+pub use crate::suite::{scenario_id, validate};
+pub use crate::verdict::client_behaviour::ClientBehaviour;
+pub use crate::verdict::crash_map::Harm;
+pub use crate::verdict::timeline::{FinalStateCounts, Timeline, TimelineEntry, TimelineEntryKind};
+pub use crate::verdict::{
+    ControlReport, Counts, Host, KnownStatus, RunRecord, SourcedCount, UnitRun, cell_has_failed,
+    judge as judge_histories,
+};
+pub use crate::wait::{PollOutcome, until as wait_until};
+pub use crate::wire::{
+    BrokerError, ConnectionParser, Direction, EventIndex, FRAME_MAX, Frame, TLS_KIND, UNKNOWN_KIND,
+    fakeable_kinds, frame_kinds,
+};
+
+#[cfg(feature = "servers")]
+pub use crate::{
+    brokers::{Broker, UnitNames, connect as connect_broker, server_spec as broker_spec},
+    cli::command::{definition as command_definition, main as run_command_line},
+    cli::explain::{Explanations, keyword_index, list as list_keywords},
+    cli::init::{InitOptions, files as init_files, init},
+    cli::plan::{plan as plan_command, table as plan_table},
+    cli::redaction::capture_environment,
+    cli::report::conformance_results,
+    cli::validate::{MessageFormat, rules as list_rules, validate as validate_command},
+    containers::engine::select_context,
+    containers::image::{ImageChoice, candidate_names},
+    containers::spec::{ServerAddresses, ServerSpec},
+    drivers::pipeline::fail_fast::FirstFailure,
+    drivers::pipeline::pins_lock::Lock,
+    drivers::planning::worker_dirs::manifests as worker_manifests,
+    effects::postgres::{EffectsDatabase, UnitDatabase, server_spec as postgres_spec, worker_url},
+    env::run_lock::LABEL_RUN,
+    run::execute::NextAction,
+    run::servers::{NO_ADDRESSES, server_spec},
+    workers::build::{build as build_worker, lock_files_hash},
+    workers::cache::root as cache_root,
+};
