@@ -49,11 +49,6 @@ impl Deadline {
         at + self.postponement()
     }
 
-    /// Whether it cannot be extended further. A timeout then means slow work, not stuck work.
-    pub(crate) fn is_at_hard_limit(&self) -> bool {
-        *self.at.lock().unwrap_or_else(PoisonError::into_inner) == self.hard_limit()
-    }
-
     fn hard_limit(&self) -> Instant {
         *self.hard_limit.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -218,12 +213,12 @@ mod tests {
         let hard_limit = Arc::new(Mutex::new(first));
         let due = Deadline { extension: Duration::from_secs(30), hard_limit, ..due };
         due.note_progress();
-        assert!(due.at() > Instant::now() && !due.is_at_hard_limit());
+        assert!(due.at() > Instant::now() && due.at() < first);
         let due = Deadline { extension: Duration::from_secs(90), ..due };
         due.note_progress();
-        assert!(due.is_at_hard_limit() && due.at() == first);
+        assert_eq!(due.at(), first);
         due.note_milestone();
-        assert!(!due.is_at_hard_limit() && due.at() > first);
+        assert!(due.at() > first);
     }
 
     #[test]

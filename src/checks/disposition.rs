@@ -166,7 +166,8 @@ impl EventAccount {
 
 pub(crate) type EventAccounts = BTreeMap<EventAndDestination, EventAccount>;
 
-/// The [`accounts`], cached for the first scope that a history is judged with.
+/// The final state of every planned event for every consumer group or subscription. It is cached
+/// for the first scope that a history is judged with.
 pub(crate) fn cached_accounts(
     history: &History,
     scope: &Scope,
@@ -175,14 +176,6 @@ pub(crate) fn cached_accounts(
     let slot = history.cached(|_| OnceLock::new());
     let (cached_scope, cached) = slot.get_or_init(|| (scope.clone(), build()));
     if cached_scope == scope { cached.clone() } else { build() }
-}
-
-/// The final state of every planned event for every consumer group or subscription.
-///
-/// # Errors
-/// Names the missing final read, if that leaves every event undecided.
-pub(crate) fn accounts(history: &History, scope: &Scope) -> Result<EventAccounts, String> {
-    build_accounts(history, scope).map_err(|missing| missing.to_string())
 }
 
 fn build_accounts(history: &History, scope: &Scope) -> Result<EventAccounts, Missing> {

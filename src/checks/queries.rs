@@ -114,15 +114,6 @@ pub(crate) fn source_positions(history: &History) -> BTreeMap<String, BTreeSet<P
     positions_by_event
 }
 
-/// Each destination's final committed offset or cursor in the source topic. The error names the
-/// first destination for which none was read.
-pub(crate) fn final_cursors<'a>(
-    history: &'a History,
-    destinations: &'a BTreeSet<String>,
-) -> Result<BTreeMap<&'a str, &'a Cursor>, String> {
-    source_cursors(history, destinations).map_err(|missing| missing.to_string())
-}
-
 pub(crate) fn source_cursors<'a>(
     history: &'a History,
     destinations: &'a BTreeSet<String>,

@@ -393,7 +393,7 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
         }
         Command::Try { looping, .. } if looping.watch => watch::run(&parser()).await?,
         Command::Try { arguments, service, looping, .. } => {
-            try_command::run_with(&arguments, &service, &looping, None).await?
+            try_command::run(&arguments, &service, &looping, None).await?
         }
         Command::Sweep(arguments) => sweep::sweep(arguments, command_line()).await?,
         Command::Bisect(arguments) => bisect::run(*arguments).await?,

@@ -103,13 +103,9 @@ fn check_metric_names(budgets: &[Budget], reports: &[&Report]) -> Result<(), Str
 
 impl BaselineReport {
     /// Prints how a run differs from the baseline, and returns the worse of the run's exit code
-    /// and the comparison's. Cells that the run did not select do not count as missing.
-    pub(crate) fn compare(&self, report: &RunReport, code: u8) -> u8 {
-        self.compare_planned(report, None, code)
-    }
-
-    /// Like [`Self::compare`], using the run's plan to recognise unchanged scenarios.
-    pub(crate) fn compare_planned(&self, report: &RunReport, plan: Option<&Plan>, code: u8) -> u8 {
+    /// and the comparison's. Cells that the run did not select do not count as missing. The plan
+    /// shows which scenarios are unchanged.
+    pub(crate) fn compare(&self, report: &RunReport, plan: &Plan, code: u8) -> u8 {
         let rendered = json::render(report).map_err(|error| error.to_string());
         let new: Report = match rendered.and_then(|text| text.parse()) {
             Ok(new) => new,
@@ -118,7 +114,7 @@ impl BaselineReport {
                 return output::fail(worse_code(code, exit::INCONCLUSIVE), message);
             }
         };
-        let plans = plan.map(std::slice::from_ref).unwrap_or_default();
+        let plans = std::slice::from_ref(plan);
         let accepted = BTreeSet::from([Aspect::Missing]);
         let options = DiffOptions { budgets: Budgets::with_defaults(&[]), accepted };
         let diff = self.0.diff(&ComparedRun::new(new, plans), &options);

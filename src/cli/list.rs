@@ -3,7 +3,7 @@
 //! `--clients` needs workers.
 
 use std::fmt::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
@@ -13,13 +13,11 @@ use super::clients::clients;
 use super::output;
 use crate::checks::format_count;
 use crate::drivers::planning::defaults::Suites;
-use crate::drivers::planning::load;
-use crate::drivers::planning::worker_dirs::{self, WORKERS_DIR};
+use crate::drivers::planning::worker_dirs::WORKERS_DIR;
 use crate::names::{BrokerKind, Level};
 use crate::plan;
-use crate::suite::problem::fail_on_errors;
 use crate::suite::vocabulary::CLAUSES;
-use crate::suite::{self, LoadedFiles, Problem, descriptions, scenario_id};
+use crate::suite::{LoadedFiles, Problem, descriptions, scenario_id};
 
 /// Options of `ackproof list`.
 #[derive(Debug, Args)]
@@ -101,16 +99,6 @@ pub(crate) struct ClauseCoverage {
 pub(crate) enum Format {
     Table,
     Json,
-}
-
-/// The scenarios under `paths`, or only those of a profile.
-pub(crate) fn list<P: AsRef<Path>>(
-    paths: &[P],
-    profile: Option<&str>,
-) -> Result<ScenarioList, Vec<Problem>> {
-    let loaded = load(paths, &worker_dirs::all());
-    fail_on_errors(suite::validate(&loaded))?;
-    list_validated(&loaded, profile)
 }
 
 fn list_validated(

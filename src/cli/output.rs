@@ -47,18 +47,12 @@ pub(super) fn print_comparison(syntax: Syntax, rendered: io::Result<String>, cod
     }
 }
 
-/// Prints the summary of a run whose reports are in `dir`, and returns the run's exit code.
-pub(crate) fn print_run_summary(report: &RunReport, dir: &Path) -> u8 {
-    let text = console::render(report, dir, Style::for_stream(&io::stdout()));
-    print_result(&text, run_exit_code(report))
-}
-
 /// Prints the result of a run that has just ended, and returns its exit code.
 pub(super) fn print_run(run: &FinishedRun) -> u8 {
     print_report(&run.report, &run.details, &run.dir)
 }
 
-/// Like [`print_run_summary`], with what the evidence shows beyond the verdicts.
+/// Prints the summary of a run whose reports are in `dir`, and returns the run's exit code.
 pub(super) fn print_report(report: &RunReport, details: &RunDetails, dir: &Path) -> u8 {
     let style = Style::for_stream(&io::stdout());
     let text = console::render_with(report, details, dir, style, progress::is_verbose());

@@ -9,12 +9,11 @@ use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
 
 use super::arguments::command_line;
-use super::run::{self, RunRequest};
-use super::{exit, output};
+use super::{exit, output, run};
 use crate::checks::format_count;
 use crate::drivers::pipeline::interrupt;
 use crate::drivers::pipeline::options::RunOptions;
-use crate::drivers::planning::worker_dirs;
+use crate::drivers::planning::{self, worker_dirs};
 use crate::env::EnvError;
 use crate::env::checkout::embedded;
 use crate::env::run_lock::{Keep, RunLock, state_folder};
@@ -22,7 +21,7 @@ use crate::plan::Request;
 use crate::process::spawner::Spawner;
 use crate::suite;
 use crate::suite::manifest::WorkerManifest;
-use crate::workers::build::{self, BuiltWorker};
+use crate::workers::build;
 use crate::workers::probe::{ProbeResult, ProtocolProbe, run_probe};
 
 /// The scenarios and their pins, each as a file name and the path of its built-in source.
@@ -46,6 +45,13 @@ pub(crate) struct WorkerUnderTest {
     pub producer: Option<PathBuf>,
     /// The directory for evidence and reports.
     pub(crate) out: PathBuf,
+}
+
+/// The files of the scenarios, and the workers and cells that are to run.
+struct Scenarios {
+    paths: Vec<PathBuf>,
+    workers: PathBuf,
+    request: Request,
 }
 
 /// Probes the worker, and runs the scenarios if every probe passed. Returns the exit code.
@@ -73,8 +79,8 @@ pub(crate) async fn check_worker(target: &WorkerUnderTest) -> u8 {
         let help = "fix them before the scenarios can run on real servers";
         return output::fail(exit::FAILED, format!("{probes} failed; {help}"));
     }
-    let run_request = match prepare_scenarios(target, &manifests) {
-        Ok(run_request) => run_request,
+    let Scenarios { paths, workers, request } = match prepare_scenarios(target, &manifests) {
+        Ok(scenarios) => scenarios,
         Err(error) => {
             let message = format!("cannot prepare the conformance scenarios: {error}");
             return output::fail(exit::INCONCLUSIVE, message);
@@ -86,8 +92,15 @@ pub(crate) async fn check_worker(target: &WorkerUnderTest) -> u8 {
              worker with --producer",
         );
     }
-    let tested = required_capabilities(&run_request.paths);
-    let code = run::run(run_request).await;
+    let tested = required_capabilities(&paths);
+    let command = equivalent_command(&paths, &workers, &request);
+    let options = RunOptions::new(target.out.clone());
+    let code = match planning::plan_files(&paths, &workers, request) {
+        Ok(runnable) => {
+            run::run_plan(&options, command, &runnable).await.unwrap_or_else(output::report_error)
+        }
+        Err(problems) => output::report_problems(&problems),
+    };
     for (manifest, _) in &manifests {
         print_untested_capabilities(manifest, &tested);
     }
@@ -102,7 +115,7 @@ async fn build_and_probe(
     let lock = RunLock::acquire(Keep::Nothing)?;
     output::message(&format!("building worker {}", manifest.name));
     let dir = dir.canonicalize().map_err(|e| EnvError::new(dir.display().to_string(), e))?;
-    let BuiltWorker { program, .. } = build::build(manifest, &dir).await?;
+    let program = build::build(manifest, &dir).await?;
     let spawner = Spawner::start()?.with_labels(lock.labels());
     let tag = format!("ap-{}-probe", lock.id());
     let mut results = Vec::new();
@@ -125,7 +138,7 @@ async fn build_and_probe(
 fn prepare_scenarios(
     target: &WorkerUnderTest,
     manifests: &[(WorkerManifest, PathBuf)],
-) -> io::Result<RunRequest> {
+) -> io::Result<Scenarios> {
     let dir = state_folder().join("conformance");
     fs::create_dir_all(&dir)?;
     let mut files = SUITE_FILES.to_vec();
@@ -147,8 +160,7 @@ fn prepare_scenarios(
         }
         Some(producer) => pair_with_producer(&dir, manifests, producer)?,
     };
-    let command = equivalent_command(&paths, &workers, &request);
-    Ok(RunRequest { paths, workers, request, manner: RunOptions::new(target.out.clone()), command })
+    Ok(Scenarios { paths, workers, request })
 }
 
 /// Gives each deviation an expiry date a year from today. This command tests a worker, so a defect

@@ -80,7 +80,7 @@ pub(super) async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> Re
         shell_line(&command)
     ));
     drop(earlier);
-    let code = run_plan(&options, command, &RunnablePlan { plan, manifests }, None).await?;
+    let code = run_plan(&options, command, &RunnablePlan { plan, manifests }).await?;
     if matches!(code, exit::OK | exit::FAILED) {
         let dirs =
             [dir, options.out.as_path()].map(|dir| shell_quote(&dir.to_string_lossy())).join(" ");

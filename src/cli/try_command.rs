@@ -149,13 +149,7 @@ impl TryArguments {
 }
 
 /// Crash-tests a service, prints the results and returns the exit code.
-pub(crate) async fn run(arguments: &TryArguments) -> u8 {
-    run_with(arguments, &ServiceOptions::default(), &LoopArguments::default(), None)
-        .await
-        .unwrap_or_else(output::report_error)
-}
-
-pub(super) async fn run_with(
+pub(super) async fn run(
     arguments: &TryArguments,
     service_options: &ServiceOptions,
     looping: &LoopArguments,

@@ -94,7 +94,7 @@ async fn run_test(
     add_project(&mut watcher.paths, matches);
     add_named_files(&mut watcher.paths, &words[1..]);
     watcher.start_round();
-    try_command::run_with(&arguments, &service, &looping, Some(keeper)).await
+    try_command::run(&arguments, &service, &looping, Some(keeper)).await
 }
 
 fn add_project(paths: &mut WatchedPaths, matches: &ArgMatches) {

@@ -92,11 +92,6 @@ pub(crate) fn cpu_count() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
-/// The peak resident memory of this process in MiB, or 0 if it is unavailable.
-pub(crate) fn peak_memory_mb() -> u64 {
-    peak_memory_kib(Path::new("/proc/self")).map_or(0, |kib| kib / 1024)
-}
-
 /// The peak resident memory of the process with this folder in `/proc`.
 pub(crate) fn peak_memory_kib(folder: &Path) -> Option<u64> {
     let status = fs::read_to_string(folder.join("status")).ok()?;

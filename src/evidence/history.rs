@@ -228,11 +228,6 @@ impl History {
         })
     }
 
-    /// The number of deliveries that workers reported, by event id.
-    pub(crate) fn delivery_counts(&self) -> BTreeMap<String, u64> {
-        count_by_id(self.failpoint_hits(Failpoint::Received).map(|hit| hit.event.clone()))
-    }
-
     /// When an event was delivered, as the proxy saw it or a worker reported it.
     pub(crate) fn delivery_times(&self, event: &str) -> Vec<u64> {
         let deliveries = self.records_for_event(event).filter(|record| match &record.event {
@@ -248,14 +243,6 @@ impl History {
             Event::AuditRow(row) if row.why == read => Some(row),
             _ => None,
         })
-    }
-
-    /// The number of rows that a destination inserted, by event id, according to the final read.
-    pub(crate) fn effect_counts(&self, destination: &str) -> BTreeMap<String, u64> {
-        let inserts = self
-            .audit_rows(ReadKind::Final)
-            .filter(|row| row.operation == "INSERT" && row.destination == destination);
-        count_by_id(inserts.map(|row| row.event.clone()))
     }
 
     /// The messages of a topic, except those of aborted transactions. Returns `None` unless the
@@ -326,14 +313,6 @@ impl History {
             _ => None,
         })
     }
-}
-
-fn count_by_id(ids: impl Iterator<Item = String>) -> BTreeMap<String, u64> {
-    let mut counts = BTreeMap::new();
-    for id in ids {
-        *counts.entry(id).or_default() += 1;
-    }
-    counts
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Writes a history file. Gives each record its sequence number and timestamp, and redacts it.
 
 use std::io::{BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
 
@@ -18,7 +18,6 @@ pub(crate) struct Recorder {
 
 #[derive(Debug)]
 struct Shared {
-    path: PathBuf,
     epoch: Instant,
     filter: OnceLock<RecordFilter>,
     state: Mutex<State>,
@@ -46,12 +45,7 @@ impl Recorder {
     pub(crate) fn create(path: &Path, epoch: Instant) -> std::io::Result<Self> {
         let writer = BufWriter::with_capacity(BUFFER_BYTES, FileWriter::create(path)?);
         let state = State { writer, next_seq: 0, error: None, sealed: false, triggers: Vec::new() };
-        let shared = Shared {
-            path: path.to_owned(),
-            epoch,
-            filter: OnceLock::new(),
-            state: Mutex::new(state),
-        };
+        let shared = Shared { epoch, filter: OnceLock::new(), state: Mutex::new(state) };
         Ok(Self { shared: Arc::new(shared) })
     }
 
@@ -63,10 +57,6 @@ impl Recorder {
     /// Microseconds since the run started, by the monotonic clock.
     pub(crate) fn now_us(&self) -> u64 {
         u64::try_from(self.shared.epoch.elapsed().as_micros()).unwrap_or(u64::MAX)
-    }
-
-    pub(crate) fn path(&self) -> &Path {
-        &self.shared.path
     }
 
     /// Appends a record, unless the history is sealed. A write error is reported by `seal`.

@@ -56,11 +56,6 @@ pub(crate) fn kill_run(run: &str) {
     }
 }
 
-/// Sends SIGTERM to every process with this tag.
-pub(crate) fn terminate(tag: &str) -> usize {
-    signal_all(tag, Signal::TERM)
-}
-
 /// Sends SIGSTOP to every process with this tag.
 pub(crate) fn freeze(tag: &str) -> usize {
     signal_all(tag, Signal::STOP)

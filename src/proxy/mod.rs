@@ -170,11 +170,6 @@ impl TcpProxy {
         let _ = self.shared.client_tags.set(client_tags);
     }
 
-    /// The number of connections accepted so far.
-    pub(crate) fn connection_count(&self) -> u64 {
-        self.shared.connection_count.load(Ordering::Relaxed)
-    }
-
     /// Lets a unit control the connections that its workers open from now on, for as long as it
     /// keeps the result.
     pub fn register_unit(&self, hooks: Box<dyn ProxyHooks>) -> Arc<UnitConnections> {

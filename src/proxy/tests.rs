@@ -118,7 +118,6 @@ async fn bytes_and_half_closes_are_forwarded_unchanged() {
     let (unit, _) = register_fault(&proxy, "Ping", ProxyAction::Drop);
     assert!(round_trip(&proxy, &sent).await.expect("echoed") == sent);
     assert_eq!(unit.traffic().to_workers, sent.len() as u64);
-    assert_eq!(proxy.connection_count(), 2);
 }
 
 #[tokio::test]

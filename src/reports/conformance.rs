@@ -11,16 +11,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use self::coverage::Coverage;
 use super::{markdown, text};
 use crate::names::identity::CellId;
 use crate::names::{Level, Outcome, serialized_name};
 use crate::plan::conformance::ConformanceProfile;
 use crate::plan::external;
-use crate::plan::fingerprint::Fingerprints;
 use crate::suite::vocabulary::CONTRACT_VERSION;
 use crate::verdict::command::shell_line;
-use crate::verdict::{CellReport, KnownReport, REVISION, RateReport, RunReport};
+use crate::verdict::{CellReport, KnownReport, RateReport, RunReport};
 
 pub(crate) const CONFORMANCE_FILE: &str = "conformance.yaml";
 pub(crate) const CONFORMANCE_VERSION: u32 = 1;
@@ -141,17 +139,6 @@ impl Implementation {
 }
 
 impl Conformance {
-    /// Without the plan itself, only a run of the unchanged shipped suites can be a success.
-    pub(crate) fn from_report(
-        report: &RunReport,
-        plan_sha256: &str,
-        implementation: Implementation,
-    ) -> Self {
-        let fingerprints = Fingerprints::from_suite_hash(&report.run.suite_hash);
-        let coverage = Coverage::measure(report, fingerprints.as_ref(), REVISION);
-        coverage.apply(report, Self::without_coverage(report, plan_sha256, implementation))
-    }
-
     /// The results of the cells that ran, regardless of the official scenario set.
     fn without_coverage(
         report: &RunReport,
@@ -294,11 +281,6 @@ impl LevelReport {
         }
         scenarios
     }
-}
-
-/// A Markdown table with one column per report, in the given order. It does not rank them.
-pub(crate) fn comparison_table(reports: &[Conformance]) -> String {
-    table_with_rows(reports, Vec::new())
 }
 
 /// `extra_rows` come before the levels. Each has a name, and a value for every report.

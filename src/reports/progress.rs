@@ -76,7 +76,6 @@ pub(crate) enum ProgressEvent {
         ending: UnitEnding,
         took_ms: u64,
     },
-    CleaningUp,
     Note {
         text: String,
     },
@@ -137,7 +136,6 @@ impl ProgressEvent {
             }
             // The numbers come first, because a terminal truncates the line.
             Self::UnitStatus { unit, status } => format!("{status}: {}", escape(unit)),
-            Self::CleaningUp => String::from("cleaning up"),
             Self::Note { text } => escape(text),
             Self::CellJudged { verdict } => verdict.line(Style::Plain),
         }
@@ -158,8 +156,7 @@ impl ProgressEvent {
             | Self::ServerReady { .. }
             | Self::UnitStarted { .. }
             | Self::UnitPhase { .. }
-            | Self::FaultStruck { .. }
-            | Self::CleaningUp => false,
+            | Self::FaultStruck { .. } => false,
         }
     }
 }

@@ -54,10 +54,6 @@ pub enum NextAction {
 /// Called with the id of a unit whose history is sealed, before another unit takes its job slot.
 pub(crate) type UnitEndedHook = Box<dyn Fn(&str) -> NextAction + Send + Sync>;
 
-/// Called once when every unit has ended. Returns more units, which are derived from the recorded
-/// histories and run on the same servers.
-pub(crate) type NextStageHook = Box<dyn FnOnce() -> Result<Vec<Unit>, EnvError> + Send + Sync>;
-
 /// Predicts further units, given the ids of those of the first stage that have not ended.
 pub(crate) type Forecaster<'a> = &'a (dyn Fn(&BTreeSet<String>) -> Vec<Unit> + Sync);
 
@@ -82,7 +78,6 @@ pub(crate) struct RunSetup {
     /// Becomes true when the run must end early.
     pub(crate) cancel: watch::Receiver<bool>,
     pub(crate) after_unit: UnitEndedHook,
-    pub next: Option<NextStageHook>,
     /// The start of the run, from which the times in all histories are measured.
     pub(crate) epoch: Instant,
 }
@@ -210,29 +205,9 @@ impl SharedState {
     }
 }
 
-/// Runs all units of a plan. The error of a unit is recorded in its history, and is not returned.
+/// Runs all units of a plan, and those that `stages` adds. Calls `save` whenever units have ended
+/// or the plan has grown. The error of a unit is recorded in its history, and is not returned.
 pub(crate) async fn execute(
-    plan: &Plan,
-    mut setup: RunSetup,
-    progress: ProgressSender,
-) -> Result<ExecutedRun, EnvError> {
-    let stages = setup.next.take().map(one_more_stage);
-    execute_with_checkpoints(plan, setup, progress, stages, &Shortcuts::default(), &|_| {}).await
-}
-
-fn one_more_stage(hook: NextStageHook) -> StagePlanner<'static> {
-    let mut remaining = Some(hook);
-    Box::new(move |status| {
-        let StageStatus::Ended(decision) = status else { return Ok(None) };
-        let hook = remaining.take().filter(|_| decision == NextAction::Continue);
-        let units = hook.map(|plan_stage| plan_stage()).transpose()?;
-        Ok(units.as_deref().map(longest_first))
-    })
-}
-
-/// Like [`execute`], with `stages` in place of `setup.next`. Calls `save` whenever units have ended
-/// or the plan has grown.
-pub(crate) async fn execute_with_checkpoints(
     plan: &Plan,
     setup: RunSetup,
     progress: ProgressSender,

@@ -40,11 +40,6 @@ pub(crate) async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSend
     LiveRuntime::new(context, progress).life_cycle().run().await;
 }
 
-/// Runs only the last part of the life cycle: stops the workers and reads the final state.
-pub(crate) async fn settle(context: &Arc<UnitContext>) {
-    LiveRuntime::new(context, &context.notices).life_cycle().settle().await;
-}
-
 struct LiveRuntime<'a> {
     context: &'a Arc<UnitContext>,
     progress: &'a ProgressSender,

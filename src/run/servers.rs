@@ -189,11 +189,6 @@ impl ServerPool {
     }
 
     /// Waits until a server has booted. A dedicated server starts to boot only now.
-    pub(crate) async fn wait_for_server(&self, lease: &Lease) -> Result<Arc<Server>, EnvError> {
-        self.acquire(lease).await.map_err(|failure| failure.error)
-    }
-
-    /// Like [`Self::wait_for_server`], with the cause of a failure.
     pub(crate) async fn acquire(&self, lease: &Lease) -> Result<Arc<Server>, ClassifiedError> {
         let (key, kind) = lease;
         if *kind == LeaseKind::Own {

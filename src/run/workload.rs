@@ -105,16 +105,17 @@ pub(crate) fn possible_ids(unit: &Unit, ordinal: u32) -> Vec<String> {
     std::iter::once(original).chain(new_id).collect()
 }
 
+#[cfg(test)]
 pub(crate) fn events(unit: &Unit) -> Vec<(PlannedEvent, WorkItem)> {
     (1..=unit.workload.events).map(|ordinal| generate(unit, ordinal)).collect()
 }
 
-/// A producer's messages in order: first its events, and then the repeated publishes.
+#[cfg(test)]
 pub(crate) fn work_items(unit: &Unit, subset: Option<&WorkloadSubset>) -> Vec<WorkItem> {
     publishes(unit, subset).map(|publish| publish.item).collect()
 }
 
-/// Generates the [`work_items`] on demand.
+/// Generates a producer's messages on demand: first its events, and then the repeated publishes.
 pub(super) fn publishes<'a>(
     unit: &'a Unit,
     subset: Option<&'a WorkloadSubset>,

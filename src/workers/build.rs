@@ -24,17 +24,9 @@ use crate::wait::{self, PollOutcome};
 const LOCK_TIMEOUT: Duration = Duration::from_secs(1800);
 const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A worker that is ready to be started.
-#[derive(Debug, Clone)]
-pub struct BuiltWorker {
-    pub program: ProcessSpec,
-    /// SHA-256 of the inputs it was built from, or the digest of its image.
-    pub(crate) inputs_sha256: String,
-}
-
 /// Builds the worker of a manifest, unless it is installed or cached. The error of a failed build
 /// includes its last lines of output.
-pub async fn build(manifest: &WorkerManifest, folder: &Path) -> Result<BuiltWorker, EnvError> {
+pub async fn build(manifest: &WorkerManifest, folder: &Path) -> Result<ProcessSpec, EnvError> {
     try_build(manifest, folder).await.map_err(WorkerBuildError::into_error)
 }
 
@@ -42,7 +34,7 @@ pub async fn build(manifest: &WorkerManifest, folder: &Path) -> Result<BuiltWork
 pub(super) async fn try_build(
     manifest: &WorkerManifest,
     folder: &Path,
-) -> Result<BuiltWorker, WorkerBuildError> {
+) -> Result<ProcessSpec, WorkerBuildError> {
     let (manifest, folder) = resolve_client_version(manifest, folder).await?;
     if let Some(image) = &manifest.image {
         return Ok(image_worker(&manifest, &folder, image).await?);
@@ -73,9 +65,7 @@ pub(super) async fn try_build(
         }
     };
     let command = paths.with_artifact(artifact).expand_command(&manifest.run);
-    let program =
-        ProcessSpec { command, folder, env: Default::default(), image: None, network: None };
-    Ok(BuiltWorker { program, inputs_sha256: hash })
+    Ok(ProcessSpec { command, folder, env: Default::default(), image: None, network: None })
 }
 
 /// Waits until no other run is building this worker, and takes the lock.
@@ -123,21 +113,20 @@ async fn build_into_cache(
     Ok(artifact)
 }
 
-/// A worker in a container image needs no build. The image's digest identifies it.
+/// A worker in a container image needs no build.
 async fn image_worker(
     manifest: &WorkerManifest,
     folder: &Path,
     image: &str,
-) -> Result<BuiltWorker, EnvError> {
+) -> Result<ProcessSpec, EnvError> {
     let resolved = image::resolve_for_worker(&DockerEngine::connect().await?, image).await?;
-    let program = ProcessSpec {
+    Ok(ProcessSpec {
         network: None,
         command: manifest.run.clone(),
         folder: folder.to_owned(),
         env: Default::default(),
         image: Some(resolved.name),
-    };
-    Ok(BuiltWorker { program, inputs_sha256: resolved.digest })
+    })
 }
 
 /// Checks that a worker's toolchain is installed, and returns its version.

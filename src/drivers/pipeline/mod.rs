@@ -57,8 +57,7 @@ use crate::reports::service::facts::ServiceFacts;
 use crate::run::ProgressSender;
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::{
-    RunSetup, Shortcuts, StagePlanner, StageStatus, execute_with_checkpoints,
-    first_failure_soonest, longest_first,
+    RunSetup, Shortcuts, StagePlanner, StageStatus, execute, first_failure_soonest, longest_first,
 };
 use crate::run::servers::BootSetup;
 use crate::run::subjects::service::{compose, network};
@@ -193,12 +192,10 @@ impl<'a> Pipeline<'a> {
             },
             cancel,
             after_unit: fail_fast::after_unit(&first_failure, options.on_failure),
-            next: None,
             epoch,
         };
         let first_stage = Plan { units: self.staging.next_units(&plan.units), ..plan.clone() };
-        let execution =
-            execute_with_checkpoints(&first_stage, setup, notices, stages, &self.shortcuts, &save);
+        let execution = execute(&first_stage, setup, notices, stages, &self.shortcuts, &save);
         let executed = execution.await?;
         progress_task.await?;
         record_writer.save_final(executed, first_failure.failed_cell(), self.take_facts())?;
@@ -233,10 +230,10 @@ impl<'a> Pipeline<'a> {
             let is_learning = guide.is_some_and(|guide| !guide.has_scenarios());
             let unfinished = match status {
                 StageStatus::Running(unfinished) if guide.is_some() => unfinished,
-                StageStatus::Ended(_) if is_learning || first_failure.allows_stage() => {
+                StageStatus::Ended if is_learning || first_failure.allows_stage() => {
                     BTreeSet::new()
                 }
-                StageStatus::Running(_) | StageStatus::Ended(_) => return Ok(None),
+                StageStatus::Running(_) | StageStatus::Ended => return Ok(None),
             };
             let is_running = !unfinished.is_empty();
             let known = StageProgress { passed_cells: verdicts.passed_cells(), unfinished };

@@ -80,17 +80,6 @@ pub(crate) fn check(
     program.store_commands().try_for_each(|command| check_command_in(Path::new(""), command))
 }
 
-/// Checks one command, and then the schema file. Either can be empty.
-pub(crate) fn check_command_and_schema(
-    command: &[String],
-    schema: &str,
-    effects: &BTreeMap<String, String>,
-) -> Result<(), String> {
-    check_command_in(Path::new(""), command)
-        .and_then(|()| check_schema(schema, effects))
-        .map_err(|error| error.to_string())
-}
-
 fn check_command_in(directory: &Path, command: &[String]) -> Result<(), ProgramError> {
     match command.first() {
         // The value of a placeholder is not known yet.

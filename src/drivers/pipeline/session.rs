@@ -85,7 +85,6 @@ impl Session {
             workers,
             cancel: cancel.subscribe(),
             after_unit: Box::new(|_| NextAction::Continue),
-            next: None,
             epoch: Instant::now(),
         };
         Ok(Self {

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::{Arc, OnceLock};
 
 use super::{Pipeline, output_dir};
 use crate::checks::state::StateSpec;
@@ -13,19 +12,10 @@ use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::names::Outcome;
 use crate::names::identity::{Suffix, UnitId};
 use crate::plan::{Cell, Plan, Unit};
-use crate::run::execute::NextStageHook;
 use crate::verdict::{self, CellReport, RunEvidence, RunRecord, races};
 
 /// Including the one that precedes every scenario.
 const BURSTS_AFTER_FAILURE: u32 = 4;
-
-/// Extends a run when all units of its initial plan have ended.
-pub(crate) struct SecondStage {
-    /// Replaces `plan.json` with the extended plan, and returns the new units.
-    pub next: NextStageHook,
-    /// The hash of the extended plan, once `next` has written it.
-    pub plan_sha256: Arc<OnceLock<String>>,
-}
 
 /// Replaces `plan.json` in the output directory with the extended plan. `None` ends the run.
 pub(crate) type PlanExtender = Box<
@@ -47,17 +37,6 @@ pub(crate) struct Stage {
     pub(super) units: Vec<Unit>,
     /// The hash of `plan.json`, if it was replaced.
     pub(super) plan_sha256: Option<String>,
-}
-
-impl SecondStage {
-    pub(crate) fn into_extender(self) -> PlanExtender {
-        let mut remaining = Some(self);
-        Box::new(move |_: &Path, _: &RunRecord, _: StageProgress| {
-            let Some(Self { next, plan_sha256 }) = remaining.take() else { return Ok(None) };
-            let units = next()?;
-            Ok(Some(Stage { units, plan_sha256: plan_sha256.get().cloned() }))
-        })
-    }
 }
 
 /// Which of the planned units form the next stage.

@@ -46,7 +46,7 @@ async fn build_worker(
 ) -> Result<ReadyWorker, EnvError> {
     let started = Instant::now();
     let dir = dir.canonicalize().map_err(|e| EnvError::new(dir.display().to_string(), e))?;
-    let built = tokio::select! {
+    let program = tokio::select! {
         built = build::build(manifest, &dir) => built?,
         _ = cancel.wait_for(|cancelled| *cancelled) => {
             return Err(EnvError::new(&manifest.name, "the build was interrupted"));
@@ -57,5 +57,5 @@ async fn build_worker(
         .iter()
         .map(|(broker, client)| (*broker, client.capabilities.iter().cloned().collect()))
         .collect();
-    Ok(ReadyWorker { program: built.program, build_ms: millis(started.elapsed()), capabilities })
+    Ok(ReadyWorker { program, build_ms: millis(started.elapsed()), capabilities })
 }

@@ -63,13 +63,6 @@ pub(crate) enum InboxFilter {
 }
 
 impl UnitDatabase {
-    /// All rows of the inbox and the other handler tables, as history records.
-    pub(crate) async fn handler_rows(&self) -> Result<Vec<Event>, EnvError> {
-        let mut records = Vec::new();
-        self.stream_handler_rows(InboxFilter::All, |record| records.push(record)).await?;
-        Ok(records)
-    }
-
     pub(crate) async fn stream_handler_rows(
         &self,
         inbox: InboxFilter,

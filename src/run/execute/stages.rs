@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 use super::checkpoint::Checkpoint;
-use super::{NextAction, SharedState, Shortcuts, head_start, planned_unit, pooled_leases};
+use super::{SharedState, Shortcuts, head_start, planned_unit, pooled_leases};
 use crate::env::EnvError;
 use crate::plan::Unit;
 use crate::run::references::Status;
@@ -26,9 +26,8 @@ pub(crate) type StagePlanner<'a> =
 pub(crate) enum StageStatus {
     /// With the ids of the units that have not ended. Further units start before the waiting ones.
     Running(BTreeSet<String>),
-    /// With the last decision of `after_unit`. Further units are the next stage, and `None` ends
-    /// the run.
-    Ended(NextAction),
+    /// Further units are the next stage, and `None` ends the run.
+    Ended,
 }
 
 /// Runs `units` as the first stage, and adds those of the later stages to them.
@@ -53,9 +52,7 @@ pub(super) async fn run(
 
     let Some(mut planner) = planner else { return Ok(()) };
     while !shared.is_cancelled() {
-        let was_stopped = *shared.start_no_more.borrow();
-        let decision = if was_stopped { NextAction::StartNoMore } else { NextAction::Continue };
-        let stage = planner(StageStatus::Ended(decision))?;
+        let stage = planner(StageStatus::Ended)?;
         // The plan may have been replaced even if no stage follows.
         save(shared.snapshot());
         let Some(added) = stage else { break };

@@ -36,11 +36,13 @@ pub struct SuiteFile {
     /// Fragments files, relative to this file. Their anchors become available here.
     #[serde(default)]
     #[schemars(with = "Vec<String>")]
-    pub(crate) include: Vec<FragmentsFile>,
+    #[expect(dead_code, reason = "expansion reads this key before the file is parsed")]
+    include: Vec<FragmentsFile>,
     /// Variables shared by all scenarios in this file.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, Scalar>")]
-    pub(crate) vars: BTreeMap<String, String>,
+    #[expect(dead_code, reason = "expansion reads this key before the file is parsed")]
+    vars: BTreeMap<String, String>,
     /// The scenarios in this suite.
     #[schemars(with = "Vec<Scenario>")]
     pub scenarios: Vec<Spanned<Scenario>>,

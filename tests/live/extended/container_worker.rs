@@ -18,7 +18,7 @@ fn build_image(context_dir: &Path) {
     let variants = load_manifest(&java_dir.join("worker.yaml")).expect("a manifest").variants();
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let worker = runtime.block_on(build_worker(&variants[0], &java_dir)).expect("a build");
-    let mut arguments = worker.program.command.iter();
+    let mut arguments = worker.command.iter();
     let jar_dir = arguments.find_map(|argument| argument.strip_suffix("/*")).expect("a class path");
     fs::create_dir(context_dir.join("jars")).expect("a directory");
     for jar in fs::read_dir(jar_dir).expect("jars") {

@@ -27,6 +27,7 @@ const MAX_INCLUDE_DEPTH: usize = 8;
 /// A file of reusable YAML fragments that suites include.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[expect(dead_code, reason = "it only checks the form of a file, whose text is then included")]
 pub(crate) struct FragmentsFile {
     /// Identifies a fragments file.
     pub kind: FragmentsKind,
