@@ -49,7 +49,7 @@ pub use crate::spec::frame::{
 };
 pub use crate::spec::freeze::FreezeSpec;
 pub use crate::spec::kill::{AfterKill, KillSpec};
-pub use crate::spec::restart::{RestartSpec, ShutdownMode};
+pub use crate::spec::restart::{RestartSpec, RestartTarget, ShutdownMode, Takedown};
 pub use crate::spec::stall::{StallEnd, StallSpec};
 pub use crate::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome, UpgradeSide};
 pub use crate::spec::withhold::{WithheldResource, WithholdSpec};

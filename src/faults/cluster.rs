@@ -11,8 +11,7 @@ use super::target::{Cluster, ServerControl};
 use crate::env::EnvError;
 use crate::evidence::event::FaultStage;
 use crate::names::pulsar_node::{NodeRole, PulsarNode};
-use crate::spec::restart::ShutdownMode;
-use crate::spec::restart::general::Takedown;
+use crate::spec::restart::{ShutdownMode, Takedown};
 use crate::wait;
 
 /// How long a node that is down gets to respond to a request.

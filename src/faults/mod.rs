@@ -123,7 +123,6 @@ impl FaultSpec {
             Self::Cut(spec) => spec,
             Self::Frame(spec) => spec,
             Self::Restart(spec) => spec,
-            Self::ClusterRestart(spec) => spec,
             Self::Skew(spec) => spec,
             Self::Swap(spec) => spec,
             Self::Terminate(spec) => spec,

@@ -11,8 +11,7 @@ use super::injection::{Injection, POLL_INTERVAL, last_for};
 use super::target::Target;
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
-use crate::spec::restart::general::{Restart, RestartTarget};
-pub(crate) use crate::spec::restart::{RestartSpec, ShutdownMode};
+use crate::spec::restart::{RestartSpec, RestartTarget, ShutdownMode};
 use crate::wait::{self, PollOutcome};
 
 /// Longer than `replica.fetch.wait.max.ms` (500 ms). After this time, a paused follower has no open
@@ -21,26 +20,6 @@ const LAST_REPLICA_FETCH: Duration = Duration::from_millis(750);
 
 #[async_trait]
 impl Injector for RestartSpec {
-    async fn before_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
-        Restart::from(self).before_phase(phase, unit).await
-    }
-
-    async fn during_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
-        Restart::from(self).during_phase(phase, unit).await
-    }
-
-    async fn on_frame_held(
-        &self,
-        process: &Process,
-        events: &[String],
-        unit: &dyn Target,
-    ) -> Result<(), EnvError> {
-        Restart::from(self).on_frame_held(process, events, unit).await
-    }
-}
-
-#[async_trait]
-impl Injector for Restart {
     async fn before_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
         if self.in_phase != phase || self.alone_for.is_none() {
             return Ok(());
@@ -85,7 +64,7 @@ impl Injector for Restart {
     }
 }
 
-impl Restart {
+impl RestartSpec {
     async fn restart_server(
         &self,
         injection: Injection<'_>,
@@ -168,14 +147,15 @@ mod tests {
     use super::*;
     use crate::faults::fake::{FakeUnit, paused};
     use crate::names::{Failpoint, ServerKind};
-    use crate::spec::cut::ServerRole;
     use crate::spec::duration::DurationSpec;
     use crate::spec::frame::{FrameSelector, FrameTrigger};
+    use crate::spec::restart::Takedown;
 
-    fn restart(how: ShutdownMode, alone_for: Option<DurationSpec>) -> RestartSpec {
+    fn restart(how: Takedown, alone_for: Option<DurationSpec>) -> RestartSpec {
         RestartSpec {
             id: String::from("outage"),
-            target: ServerRole::Broker,
+            target: RestartTarget::Broker,
+            count: None,
             how,
             in_phase: String::from("flow"),
             at: None,
@@ -187,7 +167,7 @@ mod tests {
     #[tokio::test]
     async fn the_leader_goes_down_before_its_followers_are_resumed() {
         let unit = FakeUnit::new(&[], &[]);
-        let restart = restart(ShutdownMode::Killed, Some(DurationSpec::Ms(1)));
+        let restart = restart(Takedown::Killed, Some(DurationSpec::Ms(1)));
         restart.before_phase("publish", &unit).await.expect("nothing");
         assert!(unit.calls().is_empty());
         restart.before_phase("flow", &unit).await.expect("frozen");
@@ -200,7 +180,7 @@ mod tests {
     #[tokio::test]
     async fn a_paused_server_is_unpaused_and_probed_for_readiness() {
         let unit = FakeUnit::new(&[], &[]);
-        let restart = restart(ShutdownMode::Paused, None);
+        let restart = restart(Takedown::Paused, None);
         restart.during_phase("publish", &unit).await.expect("nothing");
         assert!(unit.calls().is_empty());
         restart.during_phase("flow", &unit).await.expect("a receipt");
@@ -215,7 +195,7 @@ mod tests {
             frame: BTreeMap::from([(ServerKind::Pulsar, String::from("SendReceipt"))]),
             which: FrameSelector::Event(1),
         };
-        let restart = RestartSpec { at: Some(at), ..restart(ShutdownMode::Killed, None) };
+        let restart = RestartSpec { at: Some(at), ..restart(Takedown::Killed, None) };
         let process = paused(Failpoint::Received, "e-1").process;
         let hold = restart.on_frame_held(&process, &[], &unit);
         let (restarted, released) = tokio::join!(restart.during_phase("flow", &unit), hold);

@@ -13,7 +13,7 @@ use super::{Cell, LeaseKind, Plan, ServerKey, Unit};
 use crate::names::BrokerKind;
 use crate::spec::FaultSpec;
 use crate::spec::cut::{NetworkFault, ServerRole};
-use crate::spec::restart::ShutdownMode;
+use crate::spec::restart::Takedown;
 use crate::spec::script::Script;
 use crate::suite::manifest::MissingCapability;
 
@@ -137,11 +137,11 @@ fn rejected_session_ms(unit: &Unit, settings: &BrokerSettings) -> Option<u64> {
 /// Whether it has one broker, which its faults at most stop or kill, and start again.
 fn needs_only_commands(unit: &Unit) -> bool {
     let mut outages = unit.faults.iter().filter(|fault| fault.takes_down(unit.server.kind));
-    unit.topology.nodes == 1
-        && unit.lease != LeaseKind::Own
-        && outages.all(
-            |fault| matches!(fault, FaultSpec::Restart(one) if one.how != ShutdownMode::Paused),
-        )
+    let is_stop_or_kill = |fault: &FaultSpec| {
+        let FaultSpec::Restart(restart) = fault else { return false };
+        matches!(restart.how, Takedown::Stopped | Takedown::Killed)
+    };
+    unit.topology.nodes == 1 && unit.lease != LeaseKind::Own && outages.all(is_stop_or_kill)
 }
 
 /// Describes what the unit needs and the cluster does not offer.

@@ -15,7 +15,7 @@ use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::frame::FrameAction;
 use super::http::HttpAction;
-use super::restart::general::Takedown;
+use super::restart::Takedown;
 use crate::names::pulsar_node::NodeRole;
 use crate::names::{BrokerKind, ID_PATTERN, ServerKind, serialized_name};
 use crate::wire::{BrokerError, SqlError};

@@ -25,14 +25,12 @@ pub(crate) mod swap;
 pub(crate) mod terminate;
 pub(crate) mod version;
 pub(crate) mod withhold;
-mod written;
 
 use std::collections::BTreeMap;
 
 use admin::AdminAction;
 use descriptor::{Descriptor, Trigger};
 use frame::FrameTrigger;
-use restart::general::Restart;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -40,8 +38,7 @@ use crate::names::{Failpoint, ID_PATTERN, ServerKind};
 
 /// A fault to inject.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case", from = "written::WrittenFault")]
-#[schemars(!from)]
+#[serde(rename_all = "snake_case")]
 pub enum FaultSpec {
     /// Kill a worker (SIGKILL) at a failpoint.
     Kill(kill::KillSpec),
@@ -61,7 +58,7 @@ pub enum FaultSpec {
     /// Drop, delay, duplicate or otherwise disrupt a protocol frame between a worker and a server.
     Frame(frame::FrameSpec),
     /// Restart a server midway through a phase, with its data intact.
-    Restart(#[schemars(with = "Restart")] restart::RestartSpec),
+    Restart(restart::RestartSpec),
     /// Not implemented: a cell that uses `skew` is reported as unsupported.
     Skew(skew::SkewSpec),
     /// Upgrade or roll back a server midway through a phase, on the same data.
@@ -82,10 +79,6 @@ pub enum FaultSpec {
     Republish(republish::RepublishSpec),
     /// Restart the instances of an unmodified consumer one after another, while events arrive.
     RollingRestart(rolling_restart::RollingRestartSpec),
-    /// A `restart` with a value that only a Pulsar cluster takes, such as `target: bookie`.
-    #[serde(rename = "restart")]
-    #[schemars(skip)]
-    ClusterRestart(Restart),
 }
 
 impl FaultSpec {
@@ -110,7 +103,6 @@ impl FaultSpec {
             Self::Interaction(spec) => spec.describe(),
             Self::Republish(spec) => spec.describe(),
             Self::RollingRestart(spec) => spec.describe(),
-            Self::ClusterRestart(spec) => spec.describe(),
         }
     }
 

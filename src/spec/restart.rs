@@ -1,7 +1,5 @@
 //! The `restart` fault: a server outage.
 
-pub(crate) mod general;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -10,6 +8,7 @@ use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::frame::FrameTrigger;
 use crate::names::ID_PATTERN;
+use crate::names::pulsar_node::NodeRole;
 
 /// Restarts a server with its data intact. No other unit uses the server meanwhile.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -19,9 +18,13 @@ pub struct RestartSpec {
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
     /// The server to restart.
-    pub target: ServerRole,
+    pub target: RestartTarget,
+    /// Pulsar clusters only: how many brokers or bookies go down together. Default: 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 5))]
+    pub count: Option<u32>,
     /// How the server is taken down.
-    pub how: ShutdownMode,
+    pub how: Takedown,
     /// The fault is injected midway through this phase. Several faults in one phase run in
     /// sequence.
     #[schemars(regex(pattern = ID_PATTERN))]
@@ -30,9 +33,10 @@ pub struct RestartSpec {
     /// server is down, then discards it and closes the connection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<FrameTrigger>,
-    /// Time until the server is started again.
+    /// Time until the server is started again. A broker or bookie of a Pulsar cluster also stays
+    /// down until the cluster has dropped it.
     pub down_for: DurationSpec,
-    /// Clusters only: how long the leader of all topics runs alone before it goes down. Its
+    /// Kafka clusters only: how long the leader of all topics runs alone before it goes down. Its
     /// followers are paused from the start of the phase until then, and replicate nothing. The
     /// leader goes down earlier if it has acknowledged every event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -41,21 +45,82 @@ pub struct RestartSpec {
 
 impl RestartSpec {
     pub(super) fn describe(&self) -> Descriptor<'_> {
-        describe(&self.id, self.target, &self.in_phase, self.at.as_ref())
+        let trigger = Trigger::InPhase { phase: &self.in_phase, frame: self.at.as_ref() };
+        Descriptor {
+            stops_server: Some(self.target.server()),
+            affects_any_event: true,
+            receipt_needs_all_events: true,
+            ..Descriptor::new("restart", &self.id, trigger, "ACK-1")
+        }
     }
 }
 
-fn describe<'a>(
-    id: &'a str,
-    server: ServerRole,
-    phase: &'a str,
-    frame: Option<&'a FrameTrigger>,
-) -> Descriptor<'a> {
-    Descriptor {
-        stops_server: Some(server),
-        affects_any_event: true,
-        receipt_needs_all_events: true,
-        ..Descriptor::new("restart", id, Trigger::InPhase { phase, frame }, "ACK-1")
+/// The server that a `restart` takes down.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum RestartTarget {
+    /// The broker of the scenario. In a cluster, the one that leads or owns the source topic.
+    Broker,
+    /// The database that the workers write to.
+    Database,
+    /// Pulsar clusters only: a bookie of the newest ledger that has messages of the source topic.
+    Bookie,
+    /// Pulsar clusters only: the ZooKeeper server.
+    Zookeeper,
+    /// Kafka clusters only: the broker that coordinates the group of the first destination.
+    Coordinator,
+}
+
+impl RestartTarget {
+    /// The server that it is, or is a part of.
+    pub(crate) fn server(self) -> ServerRole {
+        if self == Self::Database { ServerRole::Database } else { ServerRole::Broker }
+    }
+
+    /// Its role if the broker is a Pulsar cluster.
+    pub(crate) fn node_role(self) -> Option<NodeRole> {
+        match self {
+            Self::Broker => Some(NodeRole::Broker),
+            Self::Bookie => Some(NodeRole::Bookie),
+            Self::Zookeeper => Some(NodeRole::ZooKeeper),
+            Self::Database | Self::Coordinator => None,
+        }
+    }
+}
+
+/// How a server becomes unavailable.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Takedown {
+    /// Shut down gracefully.
+    Stopped,
+    /// Kill with SIGKILL.
+    Killed,
+    /// Pause with all connections left open.
+    Paused,
+    /// Pulsar clusters only: cut off from the other nodes. Clients can still reach a broker.
+    Isolated,
+}
+
+impl Takedown {
+    /// What happens to the server's container. `None` if it keeps running.
+    pub(crate) fn shutdown(self) -> Option<ShutdownMode> {
+        match self {
+            Self::Stopped => Some(ShutdownMode::Stopped),
+            Self::Killed => Some(ShutdownMode::Killed),
+            Self::Paused => Some(ShutdownMode::Paused),
+            Self::Isolated => None,
+        }
+    }
+}
+
+impl From<ShutdownMode> for Takedown {
+    fn from(mode: ShutdownMode) -> Self {
+        match mode {
+            ShutdownMode::Stopped => Self::Stopped,
+            ShutdownMode::Killed => Self::Killed,
+            ShutdownMode::Paused => Self::Paused,
+        }
     }
 }
 

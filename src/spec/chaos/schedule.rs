@@ -127,7 +127,7 @@ mod tests {
     use super::*;
     use crate::names::BrokerKind;
     use crate::spec::chaos::{COVERING_STEPS, COVERING_STEPS_WITH_HTTP};
-    use crate::spec::restart::general::Takedown;
+    use crate::spec::restart::Takedown;
 
     const CLUSTER: Environment = Environment {
         broker: BrokerKind::Kafka,

@@ -9,7 +9,6 @@ use crate::spec::duration::DurationSpec;
 use crate::spec::freeze::FreezeSpec;
 use crate::spec::kill::{AfterKill, KillSpec};
 use crate::spec::restart::RestartSpec;
-use crate::spec::restart::general::Restart;
 use crate::spec::script::Script;
 use crate::spec::stall::{StallEnd, StallSpec};
 use crate::suite::effective_scenario::EffectiveScenario;
@@ -111,8 +110,7 @@ fn fault_wait(
         FaultSpec::Interaction(spec) => {
             outage(spec.lasts?, format!("interaction {}: its duration", spec.id))
         }
-        FaultSpec::Restart(RestartSpec { id, down_for, .. })
-        | FaultSpec::ClusterRestart(Restart { id, down_for, .. }) => {
+        FaultSpec::Restart(RestartSpec { id, down_for, .. }) => {
             outage(*down_for, format!("restart {id}: server downtime"))
         }
         FaultSpec::Swap(spec) => {

@@ -168,9 +168,7 @@ fn handlings(fault: &FaultSpec) -> Vec<(String, Handling)> {
         FaultSpec::Http(spec) => Handling::of_call(spec.action),
         FaultSpec::Outage(spec) => at_frame(Some(Status::Failed(None)), spec.unreachable_server()),
         // The frame that triggers it is discarded.
-        FaultSpec::Restart(_) | FaultSpec::ClusterRestart(_) | FaultSpec::Swap(_) => {
-            at_frame(Some(Status::Failed(None)), None)
-        }
+        FaultSpec::Restart(_) | FaultSpec::Swap(_) => at_frame(Some(Status::Failed(None)), None),
         _ => at_frame(fault.frame_action().and_then(status_of_frame), None),
     };
     vec![(fault.id().to_owned(), handling)]

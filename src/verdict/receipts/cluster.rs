@@ -3,7 +3,7 @@
 
 use super::{Receipt, Stages, admin, restart};
 use crate::evidence::event::{ContainerState, FaultStage};
-use crate::spec::restart::general::Takedown;
+use crate::spec::restart::Takedown;
 
 pub(super) fn has_lost_node(stages: &Stages<'_>) -> bool {
     lost_containers(stages).any(|container| container.pulsar_node().is_some())

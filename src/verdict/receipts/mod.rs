@@ -106,8 +106,7 @@ fn reports_of(fault: &FaultSpec, history: &History, scope: &Scope) -> Vec<FaultR
         FaultSpec::Admin(spec) => admin::confirm(spec, &stages),
         FaultSpec::Cut(spec) => cut::confirm(spec, &stages, history),
         FaultSpec::Frame(spec) => frame::confirm(spec, &stages, history),
-        FaultSpec::Restart(spec) => restart::confirm(&spec.into(), &stages, history, scope),
-        FaultSpec::ClusterRestart(spec) => restart::confirm(spec, &stages, history, scope),
+        FaultSpec::Restart(spec) => restart::confirm(spec, &stages, history, scope),
         FaultSpec::Swap(spec) => swap::confirm(spec, &stages, history, scope),
         FaultSpec::Outage(spec) => outage::confirm(spec, &stages, history),
         FaultSpec::Republish(_) => admin::confirm_republish(&stages),
@@ -141,7 +140,6 @@ fn target(fault: &FaultSpec) -> String {
         FaultSpec::Admin(spec) => spec.topic.to_string(),
         FaultSpec::Cut(spec) => cut::target(spec.link),
         FaultSpec::Restart(spec) => serialized_name(&spec.target),
-        FaultSpec::ClusterRestart(spec) => serialized_name(&spec.target),
         FaultSpec::Swap(spec) => serialized_name(&spec.target),
         FaultSpec::Republish(spec) => spec.topic.clone(),
         _ => fault.triggering_worker().or(fault.scaled_worker()).unwrap_or("nothing").to_owned(),
@@ -162,7 +160,6 @@ fn healed(fault: &FaultSpec, stages: &Stages<'_>, history: &History) -> Option<b
         FaultSpec::Freeze(_)
         | FaultSpec::Cut(_)
         | FaultSpec::Restart(_)
-        | FaultSpec::ClusterRestart(_)
         | FaultSpec::RollingRestart(_)
         | FaultSpec::Swap(_) => Some(is_verified),
         FaultSpec::Withhold(spec) => spec.heal_in.is_some().then_some(is_verified),

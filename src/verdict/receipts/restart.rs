@@ -8,13 +8,13 @@ use crate::evidence::History;
 use crate::evidence::event::{ContainerState, FaultStage};
 use crate::names::{ServerKind, serialized_name};
 use crate::spec::chaos::Step;
-use crate::spec::restart::general::{Restart, Takedown};
+use crate::spec::restart::{RestartSpec, Takedown};
 
 /// The exit code that the container engine reports for a process that SIGKILL ended.
 const KILLED_EXIT_CODE: i64 = 137;
 
 pub(super) fn confirm(
-    spec: &Restart,
+    spec: &RestartSpec,
     stages: &Stages<'_>,
     history: &History,
     scope: &Scope,
@@ -49,7 +49,7 @@ pub(super) fn confirm(
 
 /// The record after which a worker must still have had work. A faulty worker may not wait for the
 /// database to come back, so it only has to have work when the database goes down.
-fn work_required_since(spec: &Restart, outage: &Outage<'_>, stages: &Stages<'_>) -> u64 {
+fn work_required_since(spec: &RestartSpec, outage: &Outage<'_>, stages: &Stages<'_>) -> u64 {
     // Other nodes take over, so the work can end before this one is back. A node that is stopped
     // hands over first, seconds before it exits. The signal follows its selection at once.
     if outage.after.pulsar_node().is_some() {

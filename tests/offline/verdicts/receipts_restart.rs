@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use ackproof::internals::{
     ContainerState, DurationSpec, Event, Exit, FaultSpec, FaultStage, FrameSelector, FrameTrigger,
-    RestartSpec, Role, ServerKind, ServerRole, ShutdownMode,
+    RestartSpec, RestartTarget, Role, ServerKind, Takedown,
 };
 use ackproof::{Cause, CellReport, Outcome};
 
@@ -14,10 +14,11 @@ use crate::history_builder::*;
 use crate::run_fixture::assertions::*;
 use crate::run_fixture::{running_container, worker_exit};
 
-fn restart_spec(mode: ShutdownMode) -> RestartSpec {
+fn restart_spec(mode: Takedown) -> RestartSpec {
     RestartSpec {
         id: String::from("f"),
-        target: ServerRole::Broker,
+        target: RestartTarget::Broker,
+        count: None,
         how: mode,
         in_phase: String::from("flow"),
         at: None,
@@ -26,7 +27,7 @@ fn restart_spec(mode: ShutdownMode) -> RestartSpec {
     }
 }
 
-fn judge_restart(mode: ShutdownMode, events: Vec<Event>) -> CellReport {
+fn judge_restart(mode: Takedown, events: Vec<Event>) -> CellReport {
     judge_fault(FaultSpec::Restart(restart_spec(mode)), events, None)
 }
 
@@ -73,7 +74,7 @@ fn killed_server_must_stay_down_and_be_restarted_once() {
         let last_state = ContainerState { started_at: started_at.to_owned(), ..running_broker() };
         let mut events = vec![phase_trigger(), server_killed(), restarted(), healed("f")];
         events.push(Event::Container(last_state));
-        judge_restart(ShutdownMode::Killed, events)
+        judge_restart(Takedown::Killed, events)
     };
     let report = judge_with_last_start("later");
     assert_passes(&report);
@@ -115,7 +116,7 @@ fn killed_server_must_stay_down_and_be_restarted_once() {
         ),
     ] {
         events.push(healed("f"));
-        assert_unconfirmed(&judge_restart(ShutdownMode::Killed, events), reason);
+        assert_unconfirmed(&judge_restart(Takedown::Killed, events), reason);
     }
 }
 
@@ -124,7 +125,7 @@ fn stopped_server_must_exit_without_being_killed() {
     let judge = |exit_code| {
         let down = server_down(exited_broker(exit_code));
         let events = vec![phase_trigger(), down, server_restarted(""), healed("f")];
-        judge_restart(ShutdownMode::Stopped, events)
+        judge_restart(Takedown::Stopped, events)
     };
     assert_passes(&judge(143));
     assert_unconfirmed(&judge(137), "had to be killed to stop");
@@ -135,7 +136,7 @@ fn paused_server_must_not_be_restarted() {
     let judge = |state_afterwards| {
         let paused = server_down(ContainerState { paused: true, ..running_broker() });
         let back = server_back(state_afterwards, 50, Err(""));
-        judge_restart(ShutdownMode::Paused, vec![phase_trigger(), paused, back, healed("f")])
+        judge_restart(Takedown::Paused, vec![phase_trigger(), paused, back, healed("f")])
     };
     assert_passes(&judge(running_broker()));
     assert_unconfirmed(&judge(restarted_broker()), "was restarted instead of frozen");
@@ -144,13 +145,13 @@ fn paused_server_must_not_be_restarted() {
 #[test]
 fn server_that_is_not_ready_again_or_ran_out_of_memory_is_inconclusive() {
     let events = vec![phase_trigger(), server_killed(), server_restarted("refused")];
-    let report = judge_restart(ShutdownMode::Killed, events);
+    let report = judge_restart(Takedown::Killed, events);
     let cause = Some(Cause::HealNotVerified);
     assert_outcome(&report, Outcome::Inconclusive, cause, "f was not confirmed healed");
 
     let oom_kill = server_down(ContainerState { oom_killed: true, ..exited_broker(137) });
     let events = vec![phase_trigger(), oom_kill, server_restarted("refused"), healed("f")];
-    let report = judge_restart(ShutdownMode::Killed, events);
+    let report = judge_restart(Takedown::Killed, events);
     assert_outcome(&report, Outcome::Inconclusive, Some(Cause::Oom), "ran out of memory");
 }
 
@@ -161,7 +162,7 @@ fn broker_outage_needs_work_that_had_to_wait_for_it() {
         events.extend([server_killed(), server_restarted("")]);
         events.extend(later_work);
         events.extend([healed("f"), worker_exit("consumer/9", Exit::Code(0), Some(15))]);
-        judge_restart(ShutdownMode::Killed, events)
+        judge_restart(Takedown::Killed, events)
     };
     assert_unconfirmed(&judge(None), "had finished before the broker outage");
     let new_event = judge(Some(received("consumer/9", 3)));
@@ -190,9 +191,9 @@ fn a_stopped_pulsar_node_needs_work_only_while_it_hands_over() {
         judge_restart(mode, events).faults[0].landed
     };
     let work = || received("consumer/9", 2);
-    assert!(is_confirmed(ShutdownMode::Stopped, 143, [read("selection"), work()]));
-    assert!(!is_confirmed(ShutdownMode::Stopped, 143, [work(), read("selection")]));
-    assert!(!is_confirmed(ShutdownMode::Killed, 137, [read("selection"), work()]));
+    assert!(is_confirmed(Takedown::Stopped, 143, [read("selection"), work()]));
+    assert!(!is_confirmed(Takedown::Stopped, 143, [work(), read("selection")]));
+    assert!(!is_confirmed(Takedown::Killed, 137, [read("selection"), work()]));
 }
 
 fn as_database(state: ContainerState) -> ContainerState {
@@ -206,8 +207,8 @@ fn database_killed() -> Event {
 
 /// `outage` has the events between the trigger and the return of the database.
 fn judge_database_outage(at: Option<FrameTrigger>, outage: Vec<Event>) -> CellReport {
-    let mut spec = restart_spec(ShutdownMode::Killed);
-    spec.target = ServerRole::Database;
+    let mut spec = restart_spec(Takedown::Killed);
+    spec.target = RestartTarget::Database;
     spec.at = at;
     let mut events = vec![started("consumer/9", Role::Consumer), phase_trigger()];
     events.extend(outage);
@@ -247,7 +248,7 @@ fn worker_whose_statement_was_held_may_give_up_before_the_outage_is_recorded() {
 
 /// The broker is killed after it has responded to the offset commit of event 2.
 fn judge_kill_at_commit_response(mut events: Vec<Event>) -> CellReport {
-    let mut spec = restart_spec(ShutdownMode::Killed);
+    let mut spec = restart_spec(Takedown::Killed);
     spec.at = Some(FrameTrigger {
         worker: String::from("consumer"),
         frame: BTreeMap::from([(ServerKind::Kafka, String::from("OffsetCommitResponse"))]),
@@ -305,7 +306,7 @@ fn followers_inspected(is_paused: &[bool]) -> Event {
 #[test]
 fn followers_must_stay_frozen_until_the_leader_is_down() {
     let judge = |paused_before: &[bool], paused_after: &[bool]| {
-        let mut spec = restart_spec(ShutdownMode::Killed);
+        let mut spec = restart_spec(Takedown::Killed);
         spec.alone_for = Some(DurationSpec::Ms(9));
         let events = vec![
             followers_inspected(paused_before),

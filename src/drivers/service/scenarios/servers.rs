@@ -13,8 +13,7 @@ use crate::spec::FaultSpec;
 use crate::spec::cut::ServerRole;
 use crate::spec::duration::DurationSpec;
 use crate::spec::frame::FrameTrigger;
-use crate::spec::restart::ShutdownMode;
-use crate::spec::restart::general::{Restart, RestartTarget, Takedown};
+use crate::spec::restart::{RestartSpec, RestartTarget, ShutdownMode, Takedown};
 use crate::spec::swap::{SwapSpec, UpgradeSide};
 
 /// Longer than the session of a killed Kafka broker, so that another one takes its place.
@@ -30,7 +29,7 @@ impl Scenarios<'_> {
         let event = self.undelayed_event();
         let at_ack = self.at_ack(event)?;
         let loss = |id: &str, title: &str, target: RestartTarget, at: FrameTrigger| {
-            let restart = Restart {
+            let restart = RestartSpec {
                 id: FAULT_ID.to_owned(),
                 target,
                 count: None,
@@ -40,8 +39,7 @@ impl Scenarios<'_> {
                 down_for: FAILOVER,
                 alone_for: None,
             };
-            let mut scenario =
-                self.with_killed_broker(id, title, FaultSpec::ClusterRestart(restart));
+            let mut scenario = self.with_killed_broker(id, title, FaultSpec::Restart(restart));
             scenario.topology.nodes = self.service.nodes;
             scenario
         };

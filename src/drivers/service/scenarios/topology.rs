@@ -12,11 +12,10 @@ use crate::names::interaction::{Dependency, Operation};
 use crate::names::{ACK, BrokerKind, TopicRole};
 use crate::spec::FaultSpec;
 use crate::spec::admin::{AdminAction, AdminSpec};
-use crate::spec::cut::ServerRole;
 use crate::spec::duration::DurationSpec;
 use crate::spec::frame::{FrameSelector, FrameTrigger};
 use crate::spec::handover::HandoverSpec;
-use crate::spec::restart::{RestartSpec, ShutdownMode};
+use crate::spec::restart::{RestartSpec, RestartTarget, Takedown};
 use crate::spec::rolling_restart::RollingRestartSpec;
 use crate::suite::model::PhaseEndCondition;
 
@@ -69,8 +68,9 @@ impl Scenarios<'_> {
     pub(super) fn broker_restart(&self) -> Planned {
         let restart = FaultSpec::Restart(RestartSpec {
             id: FAULT_ID.to_owned(),
-            target: ServerRole::Broker,
-            how: ShutdownMode::Killed,
+            target: RestartTarget::Broker,
+            count: None,
+            how: Takedown::Killed,
             in_phase: FLOW.to_owned(),
             at: Some(self.at_ack(self.undelayed_event())?),
             down_for: DurationSpec::Ms(1000),

@@ -7,7 +7,7 @@ use crate::spec::chaos::{
 };
 use crate::spec::cut::NetworkFault;
 use crate::spec::duration::DurationSpec;
-use crate::spec::restart::general::Takedown;
+use crate::spec::restart::Takedown;
 use crate::suite::model::{SubscriptionType, Topology, WorkerSpec};
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;

@@ -14,8 +14,7 @@ use crate::spec::cut::{Bandwidth, CutSpec, CutTrigger, NetworkFault};
 use crate::spec::duration::DurationSpec;
 use crate::spec::freeze::FreezeSpec;
 use crate::spec::kill::AfterKill;
-use crate::spec::restart::ShutdownMode;
-use crate::spec::restart::general::{Restart, RestartTarget, Takedown};
+use crate::spec::restart::{RestartSpec, RestartTarget, ShutdownMode, Takedown};
 use crate::spec::stall::StallSpec;
 use crate::spec::swap::{SwapSpec, UpgradeSide};
 use crate::spec::withhold::{WithheldResource, WithholdSpec};
@@ -44,8 +43,7 @@ pub(super) fn validate(validator: &mut Validator) {
             }
             FaultSpec::Barrier(spec) => validate_barrier(validator, &route, spec),
             FaultSpec::Withhold(spec) => validate_withhold(validator, &route, spec),
-            FaultSpec::Restart(spec) => validate_restart(validator, &route, &spec.into()),
-            FaultSpec::ClusterRestart(spec) => validate_restart(validator, &route, spec),
+            FaultSpec::Restart(spec) => validate_restart(validator, &route, spec),
             FaultSpec::Swap(spec) => validate_swap(validator, &route, spec),
             FaultSpec::Cut(spec) => validate_cut(validator, &route, spec),
             FaultSpec::Frame(spec) => validate_frame(validator, &route, spec, validator.brokers()),
@@ -201,7 +199,7 @@ fn require_nonzero_time(
     }
 }
 
-fn validate_restart(validator: &mut Validator, route: &YamlPath, spec: &Restart) {
+fn validate_restart(validator: &mut Validator, route: &YamlPath, spec: &RestartSpec) {
     validator.require_phase(&route.key("in_phase"), &spec.in_phase);
     if let Some(trigger) = &spec.at {
         validate_downtime_frame(
@@ -233,7 +231,7 @@ fn validate_restart(validator: &mut Validator, route: &YamlPath, spec: &Restart)
 }
 
 /// Only a Pulsar cluster has several roles, and can lose or isolate several nodes at once.
-fn validate_restarted_nodes(validator: &mut Validator, route: &YamlPath, spec: &Restart) {
+fn validate_restarted_nodes(validator: &mut Validator, route: &YamlPath, spec: &RestartSpec) {
     if spec.target == RestartTarget::Coordinator {
         let is_cluster =
             validator.scenario.topology.nodes > 1 && !validator.runs_on(BrokerKind::Pulsar);
