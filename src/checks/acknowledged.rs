@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_distribution};
 use super::queries::{final_reads_done, source_cursors, source_positions};
-use super::{Bound, Examination, Missing, Named, Rule, Scope};
+use super::{Bound, Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource};
 
@@ -22,8 +22,8 @@ pub struct AcknowledgedSpec {
     pub count: Bound,
 }
 
-impl Rule for AcknowledgedSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for AcknowledgedSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!(
             "{} per event (set `{}`)",
             self.count.describe("acknowledged message"),

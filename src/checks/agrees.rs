@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{EffectAmount, final_reads_done};
-use super::{Examination, Missing, Named, Rule, Scope};
+use super::{Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind};
 use crate::names::EvidenceSource;
@@ -17,8 +17,8 @@ use crate::names::EvidenceSource;
 #[serde(deny_unknown_fields)]
 pub struct AgreesSpec {}
 
-impl Rule for AgreesSpec {
-    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
+impl Check for AgreesSpec {
+    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = String::from("every key in the read model to match its latest effect");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {

@@ -10,7 +10,7 @@ use super::finding::{Tally, format_count};
 use super::queries::{
     application_commits, audited_changes, committed_entries, final_reads_done, outbox_transitions,
 };
-use super::{Examination, Missing, Named, Rule, Scope};
+use super::{Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::ReadKind;
 use crate::names::{EventSet, EvidenceSource, TopicRole};
@@ -23,8 +23,8 @@ pub struct AnnouncedSpec {
     pub of: EventSet,
 }
 
-impl Rule for AnnouncedSpec {
-    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
+impl Check for AnnouncedSpec {
+    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = format!(
             "each event (set `{}`) to be published if and only if its order was committed, with \
              any outbox row in the same transaction",

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{final_reads_done, unsent_events};
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{EventSet, EvidenceSource};
@@ -21,8 +21,8 @@ pub struct AnswersSpec {
     pub of: EventSet,
 }
 
-impl Rule for AnswersSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for AnswersSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("a stored result for each event (set `{}`)", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{EffectAmount, final_reads_done};
-use super::{Examination, Missing, Named, Rule, Scope};
+use super::{Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{AuditRow, ReadKind};
 use crate::names::EvidenceSource;
@@ -21,8 +21,8 @@ pub struct BalanceSpec {
     pub(crate) never_below: i64,
 }
 
-impl Rule for BalanceSpec {
-    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
+impl Check for BalanceSpec {
+    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = format!("no key's running balance below {}", self.never_below);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {

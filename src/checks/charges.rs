@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_distribution};
 use super::queries::{final_reads_done, unsent_events};
-use super::{Bound, Examination, Named, Rule, Scope};
+use super::{Bound, Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{EventSet, EvidenceSource};
@@ -24,8 +24,8 @@ pub struct ChargesSpec {
     pub count: Bound,
 }
 
-impl Rule for ChargesSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for ChargesSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("{} per event (set `{}`)", self.count.describe("charge"), self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);
         if !final_reads_done(history) {

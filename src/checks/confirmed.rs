@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_distribution};
 use super::queries::{committed_entries, without_batch_index};
-use super::{Bound, Examination, Named, Rule, Scope};
+use super::{Bound, Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::names::{CallOutcome, EventSet, EvidenceSource, Operation, Position, TopicRole};
 
@@ -26,8 +26,8 @@ pub struct ConfirmedSpec {
     pub unknown: Option<Bound>,
 }
 
-impl Rule for ConfirmedSpec {
-    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
+impl Check for ConfirmedSpec {
+    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = format!(
             "{} per event (set `{}`)",
             self.count.describe("producer acknowledgment"),

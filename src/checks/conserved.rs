@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::disposition::{EventAccount, EventFate, cached_accounts};
 use super::finding::{Tally, format_count, format_ids};
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::names::{EvidenceSource, serialized_name};
 
@@ -18,8 +18,8 @@ use crate::names::{EvidenceSource, serialized_name};
 #[serde(deny_unknown_fields)]
 pub struct ConservedSpec {}
 
-impl Rule for ConservedSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for ConservedSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = if scope.drained {
             "every published event accounted for exactly once per group or subscription"
         } else {

@@ -12,7 +12,7 @@ use super::late_redeliveries::repeated_dead_letters;
 use super::preserved_fields::Kept;
 use super::queries::{committed_entries, keeps_acknowledged, unsent_events, without_batch_index};
 use super::required_properties::{Carried, FieldCheck, PropertyVerifier};
-use super::{Bound, Examination, Named, Rule, Scope};
+use super::{Bound, Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, LogEntry, PlannedEvent, ReadKind};
 use crate::names::{EventSet, EvidenceSource, Position, TopicRole};
@@ -47,8 +47,8 @@ pub(crate) enum Fidelity {
     PayloadAndProperties,
 }
 
-impl Rule for DeadLettersSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for DeadLettersSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let mut tally = Tally::new(self.name(), self.expected(), EvidenceSource::Broker);
         let Some(final_log) = history.log_entries(TopicRole::DeadLetter, ReadKind::Final) else {
             return tally.finish_undecided("the DLQ was not fully read");

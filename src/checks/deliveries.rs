@@ -13,7 +13,7 @@ use super::queries::{
     is_consumer, lock_waits, non_consumer_processes, source_positions, unsent_events,
     without_batch_index, writers_of,
 };
-use super::{Bound, Examination, Missing, Named, Rule, Scope};
+use super::{Bound, Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultProbe, FaultStage, ProbeTiming, Process, ReadKind};
@@ -31,8 +31,8 @@ pub struct DeliveriesSpec {
     pub count: Bound,
 }
 
-impl Rule for DeliveriesSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for DeliveriesSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("{} per event (set `{}`)", self.count.describe("delivery"), self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);
         if scope.destinations.len() > 1 {

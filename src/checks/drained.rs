@@ -13,7 +13,7 @@ use super::queries::{
     without_batch_index,
 };
 use super::state::failed_requests::sent_requests;
-use super::{Examination, Finding, FindingResult, Missing, Named, Rule, Scope};
+use super::{Check, Finding, FindingResult, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::names::Consumed;
@@ -25,8 +25,8 @@ use crate::names::{EvidenceSource, TopicRole};
 #[serde(deny_unknown_fields)]
 pub struct DrainedSpec {}
 
-impl Rule for DrainedSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for DrainedSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = String::from("every message acknowledged by every group or subscription");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         if !final_reads_done(history) {

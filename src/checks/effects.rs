@@ -11,7 +11,7 @@ use super::queries::{
     audited_changes, audited_changes_after, final_reads_done, publish_status_by_event,
     unsent_events,
 };
-use super::{Bound, Examination, Missing, Named, Rule, Scope};
+use super::{Bound, Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource, ID_PATTERN};
 
@@ -29,8 +29,8 @@ pub struct EffectsSpec {
     pub after: Option<String>,
 }
 
-impl Rule for EffectsSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for EffectsSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let mut expected =
             format!("{} per event (set `{}`)", self.count.describe("effect"), self.of);
         if let Some(phase) = &self.after {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::source_entries;
 use super::required_properties::{Carried, FieldCheck, PropertyVerifier};
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource};
 
@@ -24,8 +24,8 @@ pub struct EnvelopeSpec {
     pub carries: BTreeMap<String, Carried>,
 }
 
-impl Rule for EnvelopeSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for EnvelopeSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let properties = format_ids(self.carries.keys());
         let expected = format!(
             "messages (set `{}`) with the original payload and properties: {properties}",

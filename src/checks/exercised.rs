@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::source_positions;
-use super::{Examination, ExtraEvidence, Named, PinSubject, Rule, Scope, compaction};
+use super::{Check, ExtraEvidence, Finding, Named, PinSubject, Scope, compaction};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::{EventSet, EvidenceSource};
@@ -63,8 +63,8 @@ struct BatchFormat {
     is_chunk: bool,
 }
 
-impl Rule for ExercisedSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for ExercisedSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let (achieved, shortfall) = self.descriptions();
         let quantity = match self.at_least {
             Some(count) => format!("at least {}", format_count(count.into(), "event")),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
-use super::{Examination, Extent, Finding, FindingResult};
+use super::{Extent, Finding, FindingResult};
 use crate::names::EvidenceSource;
 
 /// How many events or reasons a message lists. `Finding::events` is not truncated.
@@ -80,14 +80,14 @@ impl Tally {
     }
 
     /// Ends the check early with an indeterminate finding.
-    pub(super) fn finish_undecided(self, reason: impl Display) -> Examination {
+    pub(super) fn finish_undecided(self, reason: impl Display) -> Finding {
         let observed = format!("insufficient evidence: {reason}");
         self.conclude(FindingResult::Indeterminate, observed, Extent::EndedEarly)
     }
 
     /// Builds the finding. A failure takes precedence over undecided items, and a check that
     /// examined nothing does not pass.
-    pub(super) fn finish(mut self, summary: impl Display) -> Examination {
+    pub(super) fn finish(mut self, summary: impl Display) -> Finding {
         let has_reason = |wanted| self.reasons.iter().any(|(result, _)| *result == wanted);
         let has_failed = !self.failed_events.is_empty() || has_reason(FindingResult::Violated);
         let is_undecided = has_reason(FindingResult::Indeterminate);
@@ -118,30 +118,29 @@ impl Tally {
         self.conclude(result, observed, extent)
     }
 
-    fn conclude(self, result: FindingResult, observed: String, extent: Extent) -> Examination {
+    fn conclude(self, result: FindingResult, observed: String, extent: Extent) -> Finding {
         let Self { expected, grade, item_count: examined, .. } = self;
         let has_failed = result == FindingResult::Violated;
         let events = if has_failed { self.failed_events } else { self.undecided_events };
         let check = self.check.to_owned();
-        let finding = Finding { check, result, examined, expected, observed, events, grade };
-        Examination::new(finding, extent)
+        let caveats = Vec::new();
+        Finding { check, result, examined, expected, observed, events, grade, extent, caveats }
     }
 }
 
 /// Merges one check's findings for the key slices of a large history. `base` is its finding for
 /// the global records alone, which every slice includes.
-pub(crate) fn merge_slices(base: Examination, mut slices: Vec<Examination>) -> Examination {
+pub(crate) fn merge_slices(base: Finding, mut slices: Vec<Finding>) -> Finding {
     if slices.iter().all(|slice| *slice == base) {
         return base;
     }
     let total = slices.len();
-    let base_items = base.finding.examined;
-    let slice_items = slices.iter().map(|slice| slice.finding.examined.saturating_sub(base_items));
+    let base_items = base.examined;
+    let slice_items = slices.iter().map(|slice| slice.examined.saturating_sub(base_items));
     let examined = base_items + slice_items.sum::<u64>();
-    let grade = slices.iter().map(|slice| slice.finding.grade).min().unwrap_or(base.finding.grade);
+    let grade = slices.iter().map(|slice| slice.grade).min().unwrap_or(base.grade);
     // A slice may contain none of the events that the check selects.
     slices.retain(|slice| slice.extent != Extent::NoItems);
-    let mut slices: Vec<Finding> = slices.into_iter().map(|slice| slice.finding).collect();
     let Some(result) = slices.iter().map(|slice| slice.result).min() else { return base };
     slices.retain(|slice| slice.result == result);
     let count = slices.len();
@@ -154,8 +153,8 @@ pub(crate) fn merge_slices(base: Examination, mut slices: Vec<Examination>) -> E
         FindingResult::Indeterminate => format!("{event_count} undecided"),
     };
     let observed = format!("{summary} in {count} of {total} key slices; first such slice: {first}");
-    let merged = Finding { result, examined, observed, events, grade, ..base.finding };
-    Examination::new(merged, Extent::AllItems)
+    let (extent, caveats) = (Extent::AllItems, Vec::new());
+    Finding { result, examined, observed, events, grade, extent, caveats, ..base }
 }
 
 /// `e-0001, e-0002 and 3 more`, or `none`.
@@ -220,7 +219,7 @@ mod tests {
 
     #[test]
     fn check_without_items_does_not_pass() {
-        let finding = tally().finish("nothing").finding;
+        let finding = tally().finish("nothing");
         assert_eq!(finding.result, FindingResult::Indeterminate);
         assert!(finding.observed.contains("no items were checked"), "{}", finding.observed);
     }
@@ -242,7 +241,7 @@ mod tests {
         tally.fail_with_reason("b", "gone");
         tally.limit_grade(EvidenceSource::Claimed);
         tally.limit_grade(EvidenceSource::Wire);
-        let finding = tally.finish("o").finding;
+        let finding = tally.finish("o");
         assert_eq!(finding.result, FindingResult::Violated);
         assert_eq!(finding.events.into_iter().collect::<Vec<_>>(), ["b"]);
         assert_eq!(finding.grade, EvidenceSource::Claimed);
@@ -255,7 +254,7 @@ mod tests {
         tally.count_item();
         (0..MAX_LISTED).for_each(|number| tally.mark_undecided(&number.to_string(), "?"));
         tally.fail_with_reason("b", "gone");
-        let observed = tally.finish("o").finding.observed;
+        let observed = tally.finish("o").observed;
         assert!(observed.starts_with("o; b: gone; 0: ?; "), "{observed}");
         assert!(observed.ends_with("; 8: ?; and 1 more"), "{observed}");
     }
@@ -271,7 +270,7 @@ mod tests {
         let observed = |ids: &[String]| {
             let mut tally = tally();
             ids.iter().for_each(|id| tally.mark_undecided(id, "?"));
-            tally.finish("o").finding.observed
+            tally.finish("o").observed
         };
         assert!(observed(&ids).ends_with("; and 2 more"));
         assert!(observed(&ids[..10]).ends_with("; 9: ?"));

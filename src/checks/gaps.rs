@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::finding::{Tally, format_count};
 use super::queries::{ReportedDelivery, reported_deliveries};
 use super::runner_stalls::RunnerStalls;
-use super::{Examination, Missing, Named, Rule, Scope};
+use super::{Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::starvation::Starvation;
 use crate::names::{EventSet, EvidenceSource};
@@ -38,8 +38,8 @@ pub(crate) enum Between {
     FirstTwo,
 }
 
-impl Rule for GapsSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for GapsSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let mut tally = Tally::new(self.name(), self.expected(), EvidenceSource::Claimed);
         if scope.destinations.len() > 1 {
             return tally.finish_undecided(Missing::GroupOfReports);

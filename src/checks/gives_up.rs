@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::Tally;
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::{EventSet, EvidenceSource, Failpoint, ID_PATTERN};
@@ -27,8 +27,8 @@ pub struct GivesUpSpec {
     pub of: EventSet,
 }
 
-impl Rule for GivesUpSpec {
-    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
+impl Check for GivesUpSpec {
+    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let Self { worker, of } = self;
         let expected =
             format!("{worker} to exit with a fatal error before receiving any event (set `{of}`)");

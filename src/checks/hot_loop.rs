@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::deliveries::count_deliveries;
 use super::finding::{Tally, format_count};
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::EvidenceSource;
@@ -14,8 +14,8 @@ use crate::names::EvidenceSource;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct HotLoop;
 
-impl Rule for HotLoop {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for HotLoop {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         self.examine_stats(&DeliveryStats::from_history(history), history, scope)
     }
 }
@@ -73,7 +73,7 @@ impl HotLoop {
         stats: &DeliveryStats,
         history: &History,
         scope: &Scope,
-    ) -> Examination {
+    ) -> Finding {
         let expected = format!("at most {} in total", format_count(scope.delivery_cap, "delivery"));
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Claimed);
         for _ in 0..stats.events {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{audited_changes, final_reads_done, published_by_key, rejections};
-use super::{Examination, Missing, Named, Rule, Scope};
+use super::{Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::names::EvidenceSource;
 
@@ -20,8 +20,8 @@ pub struct IssuedSpec {
     pub(crate) stock: u64,
 }
 
-impl Rule for IssuedSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for IssuedSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("requests granted up to a stock of {} per key", self.stock);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {

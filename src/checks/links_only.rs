@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::finding::{Tally, format_count};
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::names::EvidenceSource;
@@ -16,8 +16,8 @@ const DONE: &str = "done";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LinksOnly;
 
-impl Rule for LinksOnly {
-    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
+impl Check for LinksOnly {
+    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = String::from("every sampled worker socket to go through a proxy");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);
         let mut proxied_sockets = 0;

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::Tally;
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::EvidenceSource;
@@ -30,8 +30,8 @@ impl LookupCost {
     }
 }
 
-impl Rule for LookupsSpec {
-    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
+impl Check for LookupsSpec {
+    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = "no increase in pages read per lookup as the log grows".to_owned();
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         let mut first_and_last: BTreeMap<(&str, &str), (LookupCost, LookupCost)> = BTreeMap::new();

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::disposition::{EventFate, cached_accounts};
 use super::finding::{Tally, format_ids};
-use super::{Examination, FindingResult, Named, Rule, Scope};
+use super::{Check, Finding, FindingResult, Named, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource, serialized_name};
 
@@ -18,8 +18,8 @@ pub struct LostSpec {
     pub of: EventSet,
 }
 
-impl Rule for LostSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for LostSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("each event (set `{}`) lost: no effect and no redelivery", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         let event_accounts = match cached_accounts(history, scope) {
@@ -44,10 +44,10 @@ impl Rule for LostSpec {
                 EventFate::Undecided(reason) => tally.mark_undecided(event, reason),
             }
         }
-        let mut examination = tally.finish(format!("lost: {}", format_ids(lost)));
-        if examination.finding.result == FindingResult::Holds {
-            examination.finding.events = selected;
+        let mut finding = tally.finish(format!("lost: {}", format_ids(lost)));
+        if finding.result == FindingResult::Holds {
+            finding.events = selected;
         }
-        examination
+        finding
     }
 }

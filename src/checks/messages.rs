@@ -11,7 +11,7 @@ use super::queries::{
     entries_including_aborted, keeps_acknowledged, publish_status_by_event, source_cursors,
     unsent_events, without_batch_index,
 };
-use super::{Bound, Examination, Named, Rule, Scope};
+use super::{Bound, Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultStage, ReadKind};
@@ -29,8 +29,8 @@ pub struct MessagesSpec {
     pub count: Bound,
 }
 
-impl Rule for MessagesSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for MessagesSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let topic = match self.topic {
             TopicRole::Source => "source topic",
             TopicRole::DeadLetter => "DLQ",

@@ -10,6 +10,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use self::caveat::Caveat;
 use crate::evidence::History;
 use crate::evidence::event::Process;
 use crate::names::{EvidenceSource, Role, ServerKind};
@@ -46,6 +47,7 @@ pub(crate) mod links_only;
 pub(crate) mod lookups;
 pub(crate) mod lost;
 pub(crate) mod messages;
+mod missing;
 pub(crate) mod not_advanced;
 pub(crate) mod not_redelivered;
 pub(crate) mod numbers;
@@ -65,7 +67,6 @@ pub(crate) mod recovery;
 pub(crate) mod redelivery_counts;
 pub(crate) mod redrive_known;
 pub(crate) mod required_properties;
-mod rule;
 mod runner_stalls;
 pub(crate) mod service_pause;
 pub(crate) mod settled;
@@ -81,7 +82,7 @@ pub(crate) mod within_limit;
 
 pub use bound::Bound;
 pub(crate) use finding::{format_count, format_fault, format_ids, merge_slices, source_label};
-pub(crate) use rule::{Examination, Extent, Missing, Named, Rule, applicable};
+pub(crate) use missing::{Missing, applicable};
 
 /// The result of applying one check to a history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -101,6 +102,18 @@ pub struct Finding {
     pub events: BTreeSet<String>,
     /// The weakest evidence source that the check used.
     pub grade: EvidenceSource,
+    #[serde(skip)]
+    pub(crate) extent: Extent,
+    /// The limits of its evidence, which `observed` also states.
+    #[serde(skip)]
+    pub(crate) caveats: Vec<Caveat>,
+}
+
+impl Finding {
+    pub(crate) fn add_caveat(&mut self, caveat: Caveat) {
+        self.observed.push_str(&caveat.to_clause());
+        self.caveats.push(caveat);
+    }
 }
 
 /// The result of a check.
@@ -117,11 +130,24 @@ pub enum FindingResult {
     Holds,
 }
 
-/// A pure rule: a history gives the same finding during the run and when it is loaded later.
-pub(crate) trait Check {
-    /// The check's name in YAML.
+/// How far a check got.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Extent {
+    #[default]
+    AllItems,
+    /// It found nothing to examine or to report.
+    NoItems,
+    /// It lacked the evidence to examine all of its items.
+    EndedEarly,
+}
+
+/// The name of a check in YAML. The lists of checks implement it, with the name of each file.
+pub(crate) trait Named {
     fn name(&self) -> &'static str;
-    /// Applies the check to a history.
+}
+
+/// A pure rule: a history gives the same finding during the run and when it is loaded later.
+pub(crate) trait Check: Named {
     fn examine(&self, history: &History, scope: &Scope) -> Finding;
 }
 
@@ -254,7 +280,7 @@ macro_rules! checks {
         name_after_files!($($file::$spec),+);
 
         impl CheckSpec {
-            pub(crate) fn rule(&self) -> &dyn Rule {
+            fn check(&self) -> &dyn Check {
                 match self {
                     $(Self::$variant(spec) => spec,)+
                 }
@@ -351,19 +377,19 @@ checks! {
 
 /// The names of all checks, followed by the always-on ones. A control's `caught_by` must be one.
 pub fn check_names() -> Vec<&'static str> {
-    let always_on = AlwaysOn::ALL.iter().map(|rule| rule.name());
+    let always_on = AlwaysOn::ALL.iter().map(|check| check.name());
     CHECKS.iter().copied().chain(always_on).collect()
 }
 
 impl CheckSpec {
     /// The check's name in YAML.
     pub fn name(&self) -> &'static str {
-        self.rule().name()
+        self.check().name()
     }
 
     /// Applies the check to a history.
     pub fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        self.rule().apply(history, scope).finding
+        self.check().examine(history, scope)
     }
 
     /// The additional evidence that the runner must record for this check.
@@ -428,7 +454,7 @@ impl AlwaysOn {
     /// All always-on checks, in report order.
     pub const ALL: [Self; 4] = [Self::Published, Self::Settled, Self::LinksOnly, Self::HotLoop];
 
-    pub(crate) fn rule(self) -> &'static dyn Rule {
+    fn check(self) -> &'static dyn Check {
         match self {
             Self::Published => &published::Published,
             Self::Settled => &settled::Settled,
@@ -439,11 +465,11 @@ impl AlwaysOn {
 
     /// The check's name in YAML and in reports.
     pub fn name(self) -> &'static str {
-        self.rule().name()
+        self.check().name()
     }
 
     /// Applies the check to a history.
     pub fn examine(self, history: &History, scope: &Scope) -> Finding {
-        self.rule().apply(history, scope).finding
+        self.check().examine(history, scope)
     }
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::fault_windows::stages_of;
 use super::finding::{Tally, format_count};
 use super::queries::{is_consumer, source_positions};
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultStage, ReadKind};
@@ -24,8 +24,8 @@ pub struct NotAdvancedSpec {
     pub(crate) during: String,
 }
 
-impl Rule for NotAdvancedSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for NotAdvancedSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!(
             "no committed offset or cursor past an event (set `{}`) during fault {}",
             self.of, self.during

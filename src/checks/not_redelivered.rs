@@ -10,7 +10,7 @@ use super::queries::{
     ReportedDelivery, non_consumer_processes, reported_deliveries, source_positions,
     without_batch_index,
 };
-use super::{Examination, Missing, Named, Rule, Scope};
+use super::{Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind};
 use crate::names::{CallOutcome, EventSet, EvidenceSource, Operation, Position, TopicRole};
@@ -35,8 +35,8 @@ pub enum Since {
     Visible,
 }
 
-impl Rule for NotRedeliveredSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for NotRedeliveredSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let since = match self.since {
             Since::Reported => "the client reported its ACK",
             Since::Visible => "its ACK was visible on the broker",

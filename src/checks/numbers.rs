@@ -11,7 +11,7 @@ use super::disposition::{EventAccount, cached_accounts};
 use super::finding::Tally;
 use super::outages::{OutageMetrics, outage_metrics};
 use super::queries::{audited_changes, non_consumer_processes};
-use super::{Bound, Examination, Missing, Named, Rule, Scope};
+use super::{Bound, Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FailpointHit, SettleStep};
 use crate::evidence::starvation::Starvation;
@@ -76,8 +76,8 @@ impl NumbersSpec {
     }
 }
 
-impl Rule for NumbersSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for NumbersSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         self.check_metrics(&Metrics::of(history, scope), outage_metrics(history))
     }
 }
@@ -135,7 +135,7 @@ impl Metrics {
 }
 
 impl NumbersSpec {
-    pub(crate) fn check_metrics(&self, metrics: &Metrics, outages: OutageMetrics) -> Examination {
+    pub(crate) fn check_metrics(&self, metrics: &Metrics, outages: OutageMetrics) -> Finding {
         let bounds = self.bounds();
         let expected: Vec<String> =
             bounds.iter().map(|(name, bound)| format!("{name}: {bound}")).collect();

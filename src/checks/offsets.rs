@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::fault_windows::{FaultWindow, fault_windows};
 use super::finding::{Tally, format_count};
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, ReadKind, SettleStep};
@@ -30,8 +30,8 @@ pub struct OffsetsSpec {
 /// A cursor and the time at which it was recorded.
 type Sample<'a> = (u64, &'a Cursor);
 
-impl Rule for OffsetsSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for OffsetsSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let unless = if self.strict { "" } else { " further than a fault explains" };
         let expected = format!("no committed offset or cursor moves backwards{unless}");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);

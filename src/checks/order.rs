@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{final_reads_done, reported_deliveries, source_positions, workload_order};
-use super::{Examination, Missing, Named, Rule, Scope};
+use super::{Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{AuditRow, ReadKind};
 use crate::names::{EvidenceSource, LogCoordinates};
@@ -33,8 +33,8 @@ pub(crate) enum OrderBy {
     FirstEffect,
 }
 
-impl Rule for OrderSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for OrderSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let (sequence_name, grade) = match self.by {
             OrderBy::Effect => ("effects", EvidenceSource::Ledger),
             OrderBy::Delivery => ("first deliveries", EvidenceSource::Claimed),

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{final_reads_done, outbox_transitions};
-use super::{Bound, Examination, Named, Rule, Scope};
+use super::{Bound, Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource, RowStatus, serialized_name};
 
@@ -24,8 +24,8 @@ pub struct OutboxStatusSpec {
     pub(crate) failures: Option<Bound>,
 }
 
-impl Rule for OutboxStatusSpec {
-    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
+impl Check for OutboxStatusSpec {
+    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let sequence = join_statuses(&self.passes);
         let mut expected =
             format!("outbox rows (set `{}`) with status sequence {sequence}", self.of);

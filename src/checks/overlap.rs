@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{is_consumer, lock_waits, writers_of};
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::names::{EventSet, EvidenceSource, Failpoint};
@@ -21,8 +21,8 @@ pub struct OverlapSpec {
     pub of: EventSet,
 }
 
-impl Rule for OverlapSpec {
-    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
+impl Check for OverlapSpec {
+    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = format!("each event (set `{}`) handled by two processes at once", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         let mut with_lock_wait = 0;

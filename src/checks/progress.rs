@@ -8,7 +8,7 @@ use super::fault_windows::stages_of;
 use super::finding::{Tally, format_count};
 use super::outages::confirmed_event;
 use super::queries::{is_consumer, writers_of};
-use super::{Examination, Missing, Named, Rule, Scope};
+use super::{Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::names::{EventSet, EvidenceSource, Failpoint, ID_PATTERN};
@@ -28,8 +28,8 @@ pub struct ProgressSpec {
     pub worker: Option<String>,
 }
 
-impl Rule for ProgressSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for ProgressSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let by = self.worker.as_ref().map(|worker| format!(" by {worker}")).unwrap_or_default();
         let expected = format!(
             "an effect for each event (set `{}`){by} during fault {}",

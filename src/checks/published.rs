@@ -13,7 +13,7 @@ use super::queries::{
     committed_entries, has_worker_with_role, keeps_acknowledged, source_cursors,
     without_batch_index,
 };
-use super::{Examination, Missing, Named, Rule, Scope};
+use super::{Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::names::UsedNames;
@@ -27,8 +27,8 @@ type StoredMessages<'a> = FxHashSet<(Option<&'a str>, Position)>;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Published;
 
-impl Rule for Published {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for Published {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = String::from(
             "every message that the broker accepted to be readable unchanged, or acknowledged by \
              all consumers",
@@ -266,7 +266,7 @@ mod tests {
             "destinations": [], "drained": true, "faults": [], "pins": [], "delivery_cap": 100,
         });
         let scope: Scope = serde_json::from_value(scope).expect("a scope");
-        Published.apply(&history, &scope).finding.result
+        Published.examine(&history, &scope).result
     }
 
     #[test]

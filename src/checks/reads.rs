@@ -12,7 +12,7 @@ use super::finding::{Tally, format_count};
 use super::queries::{
     has_worker_with_role, keeps_acknowledged, non_consumer_processes, source_positions,
 };
-use super::{Examination, Missing, Named, Rule, Scope};
+use super::{Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind};
 use crate::names::{EvidenceSource, Failpoint, Position, Role, TopicRole};
@@ -23,8 +23,8 @@ use crate::spec::FaultSpec;
 #[serde(deny_unknown_fields)]
 pub struct ReadsSpec {}
 
-impl Rule for ReadsSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for ReadsSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = String::from("no aborted or phantom reads");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if history.log_entries(TopicRole::Source, ReadKind::Final).is_none() {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::final_reads_done;
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{EventSet, EvidenceSource};
@@ -20,8 +20,8 @@ pub struct ReconciledSpec {
     pub of: EventSet,
 }
 
-impl Rule for ReconciledSpec {
-    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
+impl Check for ReconciledSpec {
+    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected =
             format!("drift reported for each event's key (set `{}`) and no other", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);

@@ -9,7 +9,7 @@ use super::fault_windows::{FaultWindow, fault_windows};
 use super::finding::{Tally, format_count};
 use super::offsets::lost_ack;
 use super::runner_stalls::recorded_stalls;
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, Record, SettleStep};
@@ -39,8 +39,8 @@ pub(crate) struct Recovery {
     pub(crate) within_ms: Option<u64>,
 }
 
-impl Rule for RecoverySpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for RecoverySpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("acknowledgments resume within {} of each fault's end", self.within);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         let Some(limit_ms) = self.within.to_millis(scope.ack_timeout_ms) else {

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::{reported_deliveries, unsent_events};
-use super::{Bound, Examination, Missing, Named, Rule, Scope};
+use super::{Bound, Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource};
 
@@ -25,8 +25,8 @@ pub struct RedeliveryCountsSpec {
     pub(crate) resets: Option<Bound>,
 }
 
-impl Rule for RedeliveryCountsSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for RedeliveryCountsSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let mut tally = Tally::new(self.name(), self.expected(), EvidenceSource::Claimed);
         if scope.destinations.len() > 1 {
             return tally.finish_undecided(Missing::GroupOfReports);

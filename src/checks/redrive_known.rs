@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::dead_letters::redriven_events;
 use super::finding::{Tally, format_count};
 use super::queries::{audited_changes_of, role_of, source_entries, without_batch_index};
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, ProbeTiming};
 use crate::names::{EventSet, EvidenceSource, Role};
@@ -37,8 +37,8 @@ pub struct Growth {
     pub(crate) at_most_per_s: u32,
 }
 
-impl Rule for RedriveKnownSpec {
-    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
+impl Check for RedriveKnownSpec {
+    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let mut expected = format!(
             "every dead letter (set `{}`) recorded as redriven, with progress known at the crash",
             self.of

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::finding::Tally;
 use super::queries::{final_reads_done, settle_step_done, source_positions};
-use super::{Examination, Missing, Named, Rule, Scope};
+use super::{Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind, SettleStep};
 use crate::names::{EvidenceSource, TopicRole};
@@ -14,8 +14,8 @@ use crate::names::{EvidenceSource, TopicRole};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Settled;
 
-impl Rule for Settled {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for Settled {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = String::from("no changes after the final reads");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::is_consumer;
-use super::{Bound, Examination, Named, Rule, Scope};
+use super::{Bound, Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::{EventSet, EvidenceSource, Role};
@@ -21,8 +21,8 @@ pub struct StatementsSpec {
     pub count: Bound,
 }
 
-impl Rule for StatementsSpec {
-    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
+impl Check for StatementsSpec {
+    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = format!("{} for the whole workload", self.count.describe("SQL statement"));
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);
         let sent_by_consumer: BTreeMap<&Process, u64> = history

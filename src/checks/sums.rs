@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{final_reads_done, published_by_key};
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::EvidenceSource;
@@ -17,8 +17,8 @@ use crate::names::EvidenceSource;
 #[serde(deny_unknown_fields)]
 pub struct SumsSpec {}
 
-impl Rule for SumsSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for SumsSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = "each key's total to equal the sum of its events".to_owned();
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {

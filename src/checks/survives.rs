@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::fault_windows::stages_of;
 use super::finding::{Tally, format_count};
 use super::queries::without_batch_index;
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultStage, LogEntry};
@@ -26,8 +26,8 @@ pub struct SurvivesSpec {
     pub(crate) during: String,
 }
 
-impl Rule for SurvivesSpec {
-    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
+impl Check for SurvivesSpec {
+    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = format!("the same broker state before and after fault {}", self.during);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         let Some((from_seq, to_seq)) = self.window(history) else {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::caveat::Caveat;
 use super::finding::{Tally, format_count};
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
 use crate::names::EvidenceSource;
@@ -21,8 +21,8 @@ use crate::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome};
 #[serde(deny_unknown_fields)]
 pub struct TakesOverSpec {}
 
-impl Rule for TakesOverSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for TakesOverSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = String::from(
             "each version to accept or reject the existing data as the upgrade path declares",
         );
@@ -71,10 +71,10 @@ impl Rule for TakesOverSpec {
         }
         let accepted = format_count(accepted, "time");
         let rejected = format_count(rejected, "time");
-        let mut examination =
+        let mut finding =
             tally.finish(format!("data accepted {accepted}, rejected as expected {rejected}"));
-        caveats.into_iter().for_each(|caveat| examination.add_caveat(caveat));
-        examination
+        caveats.into_iter().for_each(|caveat| finding.add_caveat(caveat));
+        finding
     }
 }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::source_cursors;
-use super::{Examination, FindingResult, Named, Rule, Scope};
+use super::{Check, Finding, FindingResult, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, ReadKind, TopicCounts};
 use crate::names::{EventSet, EvidenceSource, TopicRole};
@@ -23,8 +23,8 @@ pub struct UnretainedSpec {
     pub of: EventSet,
 }
 
-impl Rule for UnretainedSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for UnretainedSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("dead letters (set `{}`) published but not retained", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         let Some(action_seq) = first_admin_action_seq(history) else {
@@ -61,15 +61,15 @@ impl Rule for UnretainedSpec {
         }
         let published = counters.and_then(|counters| counters.messages_in);
         let published = published.map_or_else(|| String::from("?"), |count| count.to_string());
-        let mut examination = tally.finish(format!(
+        let mut finding = tally.finish(format!(
             "{published} published, {} retained; deleted: {}",
             format_count(retained.len() as u64, "event"),
             format_ids(deleted)
         ));
-        if examination.finding.result == FindingResult::Holds {
-            examination.finding.events = events;
+        if finding.result == FindingResult::Holds {
+            finding.events = events;
         }
-        examination
+        finding
     }
 }
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::finding::Tally;
 use super::queries::is_consumer;
 use super::runner_stalls::RunnerStalls;
-use super::{Examination, Named, Rule, Scope};
+use super::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{EventSet, EvidenceSource, Failpoint};
@@ -19,8 +19,8 @@ pub struct WithinLimitSpec {
     pub of: EventSet,
 }
 
-impl Rule for WithinLimitSpec {
-    fn apply(&self, history: &History, scope: &Scope) -> Examination {
+impl Check for WithinLimitSpec {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("each event (set `{}`) handled within the ack timeout", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Claimed);
         let Some(limit_ms) = scope.ack_timeout_ms else {

@@ -14,7 +14,7 @@ use super::timeline::TimelineTotals;
 use super::validity::{EvidenceProblem, find_problems};
 use crate::checks::hot_loop::{DeliveryStats, HotLoop};
 use crate::checks::outages::{OutageMetrics, measure_outages};
-use crate::checks::{AlwaysOn, CheckSpec, Examination, merge_slices};
+use crate::checks::{AlwaysOn, CheckSpec, Finding, merge_slices};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::source::{LoadError, LoadedHistory};
@@ -51,7 +51,7 @@ pub(super) fn can_slice(unit: &Unit) -> bool {
 pub(super) struct UnitFacts {
     pub faults: Vec<FaultReport>,
     pub problems: Vec<EvidenceProblem>,
-    pub examinations: Vec<Examination>,
+    pub findings: Vec<Finding>,
     pub counters: EventCounters,
     pub outages: OutageMetrics,
     pub totals: TimelineTotals,
@@ -76,7 +76,7 @@ impl UnitFacts {
         let progress = Progress::until_timeout(unit, loaded)?;
         let slices = loaded.map_slices(|history| Self {
             problems: find_problems(unit, run_id, history, &faults),
-            examinations: run_checks(unit, history),
+            findings: run_checks(unit, history),
             counters: EventCounters::from_slice(history, &unit.scope),
             totals: TimelineTotals::from_slice(history, &unit.scope),
             backlog: progress
@@ -92,12 +92,12 @@ impl UnitFacts {
         let mut facts = Self { faults, ..Self::default() };
         let mut by_slice = Vec::new();
         for mut slice in slices {
-            by_slice.push(mem::take(&mut slice.examinations));
+            by_slice.push(mem::take(&mut slice.findings));
             facts.merge(slice);
         }
         facts.problems.extend(mem::take(&mut facts.positions).into_inconsistency());
         facts.outages = measure_outages(global, mem::take(&mut facts.counters.successes));
-        facts.examinations = if by_slice.len() == 1 {
+        facts.findings = if by_slice.len() == 1 {
             by_slice.remove(0)
         } else {
             facts.merge_examinations(unit, global, by_slice)
@@ -133,33 +133,31 @@ impl UnitFacts {
         &self,
         unit: &Unit,
         global: &History,
-        by_slice: Vec<Vec<Examination>>,
-    ) -> Vec<Examination> {
+        by_slice: Vec<Vec<Finding>>,
+    ) -> Vec<Finding> {
         let mut slices: Vec<_> = by_slice.into_iter().map(Vec::into_iter).collect();
-        let mut examinations = Vec::new();
+        let mut findings = Vec::new();
         for (index, base) in run_checks(unit, global).into_iter().enumerate() {
-            let of_slices: Vec<Examination> =
-                slices.iter_mut().filter_map(Iterator::next).collect();
-            examinations.push(match unit.checks.get(index) {
+            let of_slices: Vec<Finding> = slices.iter_mut().filter_map(Iterator::next).collect();
+            findings.push(match unit.checks.get(index) {
                 Some(CheckSpec::Numbers(spec)) => {
                     spec.check_metrics(&self.counters.metrics, self.outages)
                 }
-                None if base.finding.check == AlwaysOn::HotLoop.name() => {
+                None if base.check == AlwaysOn::HotLoop.name() => {
                     HotLoop.examine_stats(&self.deliveries, global, &unit.scope)
                 }
                 _ => merge_slices(base, of_slices),
             });
         }
-        examinations
+        findings
     }
 }
 
 /// The findings of the scenario's checks, followed by those of the checks that always run.
-fn run_checks(unit: &Unit, history: &History) -> Vec<Examination> {
-    let declared = unit.checks.iter().map(|check| check.rule().apply(history, &unit.scope));
-    declared
-        .chain(AlwaysOn::ALL.iter().map(|check| check.rule().apply(history, &unit.scope)))
-        .collect()
+fn run_checks(unit: &Unit, history: &History) -> Vec<Finding> {
+    let declared = unit.checks.iter().map(|check| check.examine(history, &unit.scope));
+    let always_on = AlwaysOn::ALL.iter().map(|check| check.examine(history, &unit.scope));
+    declared.chain(always_on).collect()
 }
 
 /// The events whose records the receipts need.

@@ -52,7 +52,8 @@ impl CellNotes {
         let failed_subject = subject.filter(|_| outcome == Outcome::Fail);
         let state_controls = cell.controls.iter().filter(|control| control.caught_by == "state");
         let controls = state_controls.filter_map(|control| units.get(control.unit.as_str()));
-        let caveats = subject.into_iter().chain(controls).flat_map(|unit| &unit.caveats);
+        let findings = subject.into_iter().chain(controls).flat_map(|unit| &unit.findings);
+        let caveats = findings.flat_map(|finding| &finding.caveats);
         let baselines = cell.baseline_ids().filter_map(|id| units.get(id.as_str()));
         let notices = subject.into_iter().chain(baselines).flat_map(|unit| &unit.details.notices);
         Self {

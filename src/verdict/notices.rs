@@ -13,7 +13,7 @@ use crate::checks::state::risks::{
     Assessment, Evidence, Risk, RiskRun, assess_bodies, assess_coalescing, refused_writes,
 };
 use crate::checks::state::warnings::{self, Warning, WarningKind};
-use crate::checks::{Finding, FindingResult};
+use crate::checks::{Extent, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::source::HistorySource;
@@ -156,6 +156,8 @@ impl UnitNotice {
             observed,
             events,
             grade: EvidenceSource::Wire,
+            extent: Extent::AllItems,
+            caveats: Vec::new(),
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::checks::state::order::{breaks_key_order, spans_topics};
 use crate::checks::state::races::overlap::Undecided;
 use crate::checks::state::sources::{uses_database, written_stores};
 use crate::checks::state::{EventAttribution, StateSpec, expectations, recorded_tables};
-use crate::checks::{AlwaysOn, Examination, Extent, Finding, FindingResult};
+use crate::checks::{AlwaysOn, Extent, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::names::UsedNames;
@@ -35,7 +35,7 @@ pub(super) fn compare(
     history: &History,
     source: HistorySource<'_>,
     setting_names: SettingNames,
-    examinations: &mut Vec<Examination>,
+    findings: &mut Vec<Finding>,
 ) -> Option<EventAttribution> {
     let spec = unit.state_check()?;
     // A service may rewrite the messages that it publishes, and reports no producer ACKs.
@@ -49,14 +49,13 @@ pub(super) fn compare(
         || unit.retry_topic_destination().is_some()
         || history.events().any(|event| matches!(event, Event::Redriven { .. }))
     {
-        examinations
-            .retain(|Examination { finding, .. }| finding.check != AlwaysOn::Published.name());
+        findings.retain(|finding| finding.check != AlwaysOn::Published.name());
     }
     if history.self_managed_destinations().next().is_some() {
-        examinations.retain(|Examination { finding, .. }| finding.check != "offsets");
+        findings.retain(|finding| finding.check != "offsets");
     }
     if rests_at_bad_message(unit, history) {
-        examinations.retain(|examination| !reports_standstill(examination));
+        findings.retain(|finding| !reports_standstill(finding));
     }
     // A service that crashes on a bad message may be stopped before it has connected again. No
     // fault depends on the proxy there.
@@ -64,15 +63,15 @@ pub(super) fn compare(
         && unit.faults.iter().all(|fault| fault.triggering_worker().is_none());
     // An idle API need not have any connection.
     if may_be_stopped || unit.is_pipeline() || unit.takes_requests() {
-        examinations.retain(|Examination { finding, .. }| {
+        findings.retain(|finding| {
             finding.check != AlwaysOn::LinksOnly.name()
                 || finding.result != FindingResult::Indeterminate
         });
     }
     if unit.takes_requests() {
-        examinations.retain(|examination| !lacks_only_consumers(examination));
+        findings.retain(|finding| !lacks_only_consumers(finding));
     }
-    examinations.extend(expectations::examine(spec, history));
+    findings.extend(expectations::examine(spec, history));
     let Some((mut comparison, attribution)) = compare_state(unit, history, source, setting_names)
     else {
         return Some(EventAttribution::default());
@@ -91,14 +90,14 @@ pub(super) fn compare(
     for caveat in undeclared_topics(unit, history) {
         comparison.add_caveat(caveat);
     }
-    *examinations.iter_mut().find(|other| other.finding.check == "state")? = comparison;
+    *findings.iter_mut().find(|other| other.check == "state")? = comparison;
     Some(attribution)
 }
 
 /// An API can be tested without any service that reads its messages.
-fn lacks_only_consumers(Examination { finding, extent, .. }: &Examination) -> bool {
+fn lacks_only_consumers(finding: &Finding) -> bool {
     (finding.check == "drained" || finding.check == AlwaysOn::HotLoop.name())
-        && *extent == Extent::NoItems
+        && finding.extent == Extent::NoItems
 }
 
 /// `None` without the fault-free runs.
@@ -107,19 +106,19 @@ fn compare_state(
     history: &History,
     source: HistorySource<'_>,
     setting_names: SettingNames,
-) -> Option<(Examination, EventAttribution)> {
+) -> Option<(Finding, EventAttribution)> {
     if let Some(outcome) = judge_failed_requests(unit, history, source, setting_names) {
-        return Some((outcome.examination, outcome.attribution));
+        return Some((outcome.finding, outcome.attribution));
     }
     if let Some(verdict) = races::overlap_verdict(unit, history, source) {
-        let examination = unit.state_check()?.examine_overlap(&verdict);
+        let finding = unit.state_check()?.examine_overlap(&verdict);
         let mut attribution = EventAttribution::default();
         attribution.assumed_questions.extend(learned_spec(unit, source)?.learned.conflicts);
         match verdict {
             Err(Undecided::Asks(questions)) => attribution.open_questions = questions,
             verdict => attribution.obstacle = verdict.err(),
         }
-        return Some((examination, attribution));
+        return Some((finding, attribution));
     }
     let spec = races::witnessed_spec(unit, history, source)?;
     // The burst is compared with both serial runs, and reports where those disagree.
@@ -136,7 +135,7 @@ fn compare_state(
     if may_have_lost
         && spec.learned.testimony.lack.is_none()
         && comparison.1.open_questions.is_empty()
-        && comparison.0.finding.result == FindingResult::Indeterminate
+        && comparison.0.result == FindingResult::Indeterminate
     {
         return spec.vanished_events([history, &first, &second]).or(Some(comparison));
     }
@@ -245,14 +244,14 @@ pub(super) fn rests_at_bad_message(unit: &Unit, history: &History) -> bool {
     unit.state_check().is_some_and(|spec| spec.rests_at_bad_message(history))
 }
 
-fn reports_standstill(Examination { finding, extent, .. }: &Examination) -> bool {
+fn reports_standstill(finding: &Finding) -> bool {
     let check = finding.check.as_str();
     match finding.result {
         FindingResult::Holds => false,
         FindingResult::Violated => check == "drained" || check == AlwaysOn::HotLoop.name(),
         // A service that stops at its first fetch has no deliveries to count.
         FindingResult::Indeterminate if check == AlwaysOn::HotLoop.name() => {
-            *extent == Extent::NoItems
+            finding.extent == Extent::NoItems
         }
         FindingResult::Indeterminate => check == AlwaysOn::Settled.name(),
     }
@@ -329,8 +328,8 @@ mod tests {
 
     use super::*;
 
-    fn undecided(check: &str, extent: Extent) -> Examination {
-        let finding = Finding {
+    fn undecided(check: &str, extent: Extent) -> Finding {
+        Finding {
             check: check.to_owned(),
             result: FindingResult::Indeterminate,
             examined: 0,
@@ -338,8 +337,9 @@ mod tests {
             observed: String::new(),
             events: BTreeSet::new(),
             grade: EvidenceSource::Wire,
-        };
-        Examination { finding, extent, caveats: Vec::new() }
+            extent,
+            caveats: Vec::new(),
+        }
     }
 
     #[test]

@@ -16,10 +16,9 @@ use super::validity::EvidenceProblem;
 use super::{
     Counts, Durations, EventAnomalies, FaultReport, RunRecord, chaos, hang, script, slowness, state,
 };
-use crate::checks::caveat::Caveat;
 use crate::checks::queries::settle_step_done;
 use crate::checks::state::EventAttribution;
-use crate::checks::{AlwaysOn, Examination, Extent, Finding, FindingResult, format_fault};
+use crate::checks::{AlwaysOn, Extent, Finding, FindingResult, format_fault};
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;
 use crate::evidence::source::{LoadError, LoadedHistory};
@@ -44,9 +43,6 @@ pub(super) struct JudgedUnit<'a> {
     /// For a negative control, the events of each set that its defect is declared to affect.
     pub affected_events: BTreeMap<EventSet, BTreeSet<String>>,
     pub findings: Vec<Finding>,
-    /// The findings of the checks that lacked the evidence to examine all of their items.
-    ended_early: Vec<Finding>,
-    pub caveats: Vec<Caveat>,
     pub faults: Vec<FaultReport>,
     pub problems: Vec<EvidenceProblem>,
     /// Set if the unit is judged by its final state.
@@ -111,8 +107,6 @@ impl<'a> JudgedUnit<'a> {
             details: UnitDetails::default(),
             affected_events: BTreeMap::new(),
             findings: Vec::new(),
-            ended_early: Vec::new(),
-            caveats: Vec::new(),
             faults: Vec::new(),
             problems,
             state: None,
@@ -141,8 +135,7 @@ impl<'a> JudgedUnit<'a> {
         let history = loaded.global();
         let property = plan.cells.first().map_or("", |cell| &cell.property);
         let setting_names = SettingNames::of_property(property);
-        let attribution =
-            state::compare(unit, history, source, setting_names, &mut facts.examinations);
+        let attribution = state::compare(unit, history, source, setting_names, &mut facts.findings);
         let mut judged = Self {
             history: Some(history.outline()),
             affected_events: facts.sets,
@@ -155,7 +148,7 @@ impl<'a> JudgedUnit<'a> {
             state: attribution,
             ..Self::with_problems(unit, facts.problems)
         };
-        judged.add_findings(facts.examinations);
+        judged.findings.extend(facts.findings);
         judged.adjust_problems(&facts.counters.marks);
         let unfinished = facts.backlog.into_unfinished_work(unit, history, setting_names);
         let unfinished = unfinished.filter(|_| !state::rests_at_bad_message(unit, history));
@@ -186,16 +179,6 @@ impl<'a> JudgedUnit<'a> {
         };
         super::fault_free::note_serial_defect(&mut judged, history);
         Ok(judged)
-    }
-
-    fn add_findings(&mut self, examinations: Vec<Examination>) {
-        for Examination { finding, extent, caveats } in examinations {
-            if extent == Extent::EndedEarly {
-                self.ended_early.push(finding.clone());
-            }
-            self.findings.push(finding);
-            self.caveats.extend(caveats);
-        }
     }
 
     /// Adds and removes the problems that depend on findings.
@@ -406,7 +389,7 @@ impl<'a> JudgedUnit<'a> {
         let Some(work) = &self.stalled else { return false };
         let is_reported =
             |event: &String| self.failed_findings().any(|failed| failed.events.contains(event));
-        if !work.events.iter().all(is_reported) || self.ended_early.contains(undecided) {
+        if !work.events.iter().all(is_reported) || undecided.extent == Extent::EndedEarly {
             return false;
         }
         let is_about_stalled_events =

@@ -175,7 +175,7 @@ fn apply_promises(trace: &Trace<'_>) -> (Vec<Finding>, BTreeMap<Symptom, String>
             continue;
         }
         let summary = format!("{} checked", format_count(tally.item_count(), promise.item));
-        let mut finding = tally.finish(summary).finding;
+        let mut finding = tally.finish(summary);
         let sources = symptoms.keys().map(|symptom| Source::of(*symptom, &trace.setup));
         let sources: BTreeSet<Source> = sources.collect();
         if !sources.is_empty() {

@@ -199,11 +199,11 @@ pub(super) mod tests {
         let run = history_from(&[table("t", run), table("payments", payments)], None, events);
         let compare =
             |spec: &StateSpec| spec.compare(&run, [&reference; 2], true, SettingNames::FLAGS);
-        let (examination, attribution) = compare(&StateSpec::default());
+        let (finding, attribution) = compare(&StateSpec::default());
         let questions = attribution.open_questions;
         let (answered, _) = compare(&StateSpec::default().with_answers(&questions));
-        assert_eq!(answered.finding.result == Holds, !questions.is_empty());
-        (examination.finding.result, questions.len())
+        assert_eq!(answered.result == Holds, !questions.is_empty());
+        (finding.result, questions.len())
     }
 
     #[test]
@@ -247,9 +247,9 @@ pub(super) mod tests {
             let serial = run("", "k=a n=9", 1, has_ids);
             let burst = run("o=e-1", fund, updates, has_ids);
             let spec = StateSpec::default().learn_conflicts([&burst, &serial, &serial]);
-            let (examination, attribution) =
+            let (finding, attribution) =
                 spec.compare(&burst, [&serial; 2], true, SettingNames::FLAGS);
-            assert_eq!((examination.finding.result, attribution.assumed_questions.len()), expected);
+            assert_eq!((finding.result, attribution.assumed_questions.len()), expected);
         }
     }
 
@@ -318,9 +318,9 @@ pub(super) mod tests {
             ("deliver update fault overtake deliver update commit", Violated),
         ] {
             let run = counting_run(2, steps);
-            let (examination, attribution) =
+            let (finding, attribution) =
                 StateSpec::default().compare(&run, [&serial; 2], true, SettingNames::FLAGS);
-            assert_eq!(examination.finding.result, expected, "{steps}");
+            assert_eq!(finding.result, expected, "{steps}");
             assert_eq!(attribution.open_questions.is_empty(), expected == Violated, "{steps}");
         }
     }

@@ -116,7 +116,7 @@ mod tests {
     }
 
     fn judge(spec: &StateSpec, rows: &str) -> FindingResult {
-        spec.compare(&run(rows), [&run(USUAL); 2], true, SettingNames::KEYS).0.finding.result
+        spec.compare(&run(rows), [&run(USUAL); 2], true, SettingNames::KEYS).0.result
     }
 
     #[test]

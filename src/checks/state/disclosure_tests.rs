@@ -18,13 +18,13 @@ fn history(table: &Table, start_ms: i64) -> History {
 /// Compares a run with the two references that follow it.
 pub(super) fn compare(tables: &[Table; 3]) -> (Finding, EventAttribution) {
     let references = [&history(&tables[1], START_MS), &history(&tables[2], SECOND_START_MS)];
-    let (examination, attribution) = StateSpec::default().compare(
+    let (finding, attribution) = StateSpec::default().compare(
         &history(&tables[0], START_MS),
         references,
         true,
         SettingNames::KEYS,
     );
-    (examination.finding, attribution)
+    (finding, attribution)
 }
 
 /// The tables as their histories store them.

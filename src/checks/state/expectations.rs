@@ -2,7 +2,7 @@
 
 use super::dead_letters::{dlq_events, redriven_events};
 use super::{StateSpec, recorded_tables, unfinished_reason};
-use crate::checks::Examination;
+use crate::checks::Finding;
 use crate::checks::finding::{Tally, format_count};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -76,7 +76,7 @@ pub(crate) fn describe_violation(result: &QueryResult) -> String {
 }
 
 /// `None` if the unit has no queries, or its state is not that of a complete run.
-pub(crate) fn examine(spec: &StateSpec, history: &History) -> Option<Examination> {
+pub(crate) fn examine(spec: &StateSpec, history: &History) -> Option<Finding> {
     let query_count = queries(spec).len();
     if query_count == 0 || !is_complete(spec, history) {
         return None;
@@ -145,7 +145,7 @@ mod tests {
     }
 
     fn finding(spec: &StateSpec, tables: &[Table], events: &[Event]) -> Option<Finding> {
-        examine(spec, &history_from(tables, None, events)).map(|examination| examination.finding)
+        examine(spec, &history_from(tables, None, events))
     }
 
     #[test]

@@ -85,7 +85,7 @@ mod tests {
             history_from(&[table("attempts", attempts), table("payments", payments)], None, &[])
         };
         let reference = run(SENT, "o=e-1");
-        spec.compare(&run(attempts, payments), [&reference; 2], true, SettingNames::FLAGS).0.finding
+        spec.compare(&run(attempts, payments), [&reference; 2], true, SettingNames::FLAGS).0
     }
 
     #[test]

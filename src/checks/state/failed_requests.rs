@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use super::incomparable::Incomparable;
 use super::{EventAttribution, StateSpec, recorded_tables, rows, version_in};
-use crate::checks::{Examination, FindingResult, format_ids};
+use crate::checks::{Finding, FindingResult, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::request::SentRequest;
 use crate::evidence::event::table::{EVENT_COLUMN, Table, TableKind, events_in};
@@ -40,7 +40,7 @@ pub(crate) struct RequestRun<'a, 'b> {
 /// The comparison with one pair of fault-free runs.
 pub(crate) struct Outcome<'a> {
     pub references: [Cow<'a, History>; 2],
-    pub examination: Examination,
+    pub finding: Finding,
     pub attribution: EventAttribution,
     /// If it is undecided, the requests that a further pair should leave out.
     pub needs_runs_without: Option<Requests>,
@@ -126,11 +126,11 @@ impl StateSpec {
 
 impl Outcome<'_> {
     fn result(&self) -> FindingResult {
-        self.examination.finding.result
+        self.finding.result
     }
 
     fn with_note(mut self, note: &str) -> Self {
-        self.examination.finding.observed.push_str(note);
+        self.finding.observed.push_str(note);
         self
     }
 }
@@ -200,13 +200,12 @@ impl<'a> RequestRun<'a, '_> {
         let [first, second] = ids.map(|id| self.source.load_whole(&id)?.ok());
         let references = [first?, second?];
         let histories = [references[0].as_ref(), references[1].as_ref()];
-        let (examination, attribution) =
+        let (finding, attribution) =
             self.spec.compare(self.history, histories, self.is_ordered, self.names);
         let failed_without_faults = &failed_requests(histories[0]) | &failed_requests(histories[1]);
         let not_comparable = &failed_without_faults - &failed_requests(self.history);
         let surplus = self.topic_with_surplus(histories);
-        let mut outcome =
-            Outcome { references, examination, attribution, needs_runs_without: None };
+        let mut outcome = Outcome { references, finding, attribution, needs_runs_without: None };
         if unsent.is_empty() {
             return Some(outcome);
         }
@@ -231,7 +230,7 @@ impl<'a> RequestRun<'a, '_> {
         for event in published.into_iter().map(event_id) {
             tally.fail_with_reason(&event, format!("published to {}", topic.label()));
         }
-        outcome.examination = tally.finish("a part of the effect");
+        outcome.finding = tally.finish("a part of the effect");
         Some(outcome)
     }
 
@@ -251,7 +250,7 @@ impl<'a> RequestRun<'a, '_> {
     }
 
     fn undecided(&self, outcome: Outcome<'a>, reason: String) -> Outcome<'a> {
-        let (examination, attribution) = self.spec.undecided(Incomparable::OpenRequest(reason));
-        Outcome { examination, attribution, ..outcome }
+        let (finding, attribution) = self.spec.undecided(Incomparable::OpenRequest(reason));
+        Outcome { finding, attribution, ..outcome }
     }
 }

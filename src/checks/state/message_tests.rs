@@ -27,7 +27,7 @@ fn history(topic: &Table) -> History {
 /// The run comes first, then its references.
 fn compare(spec: &StateSpec, topics: &[Table; 3], is_ordered: bool) -> Finding {
     let [run, first, second] = topics.each_ref().map(history);
-    spec.compare(&run, [&first, &second], is_ordered, SettingNames::KEYS).0.finding
+    spec.compare(&run, [&first, &second], is_ordered, SettingNames::KEYS).0
 }
 
 fn outputs(versions: [&str; 3]) -> [Table; 3] {

@@ -90,7 +90,7 @@ use self::versions::version_in;
 use super::caveat::Caveat;
 use super::finding::Tally;
 use super::queries::final_reads_done;
-use super::{Examination, FindingResult, Named, Rule, Scope};
+use super::{Check, Finding, FindingResult, Named, Scope};
 use crate::completion::limits::DEFAULT_SETTLE;
 use crate::evidence::History;
 use crate::evidence::event::table::{Purpose, Row, Table, TableKind};
@@ -252,8 +252,8 @@ pub(crate) struct EventAttribution {
     pub(crate) obstacle: Option<Undecided>,
 }
 
-impl Rule for StateSpec {
-    fn apply(&self, _history: &History, _scope: &Scope) -> Examination {
+impl Check for StateSpec {
+    fn examine(&self, _history: &History, _scope: &Scope) -> Finding {
         self.tally().finish_undecided("the fault-free runs are missing")
     }
 }
@@ -299,10 +299,10 @@ impl StateSpec {
         )
     }
 
-    fn undecided(&self, reason: Incomparable) -> (Examination, EventAttribution) {
-        let examination = self.tally().finish_undecided(&reason);
+    fn undecided(&self, reason: Incomparable) -> (Finding, EventAttribution) {
+        let finding = self.tally().finish_undecided(&reason);
         let obstacle = Some(Undecided::Incomparable(reason));
-        (examination, EventAttribution { obstacle, ..EventAttribution::default() })
+        (finding, EventAttribution { obstacle, ..EventAttribution::default() })
     }
 
     /// `--settle`, or its default.
@@ -363,34 +363,31 @@ impl StateSpec {
         references: [&History; 2],
         is_ordered: bool,
         names: SettingNames,
-    ) -> (Examination, EventAttribution) {
+    ) -> (Finding, EventAttribution) {
         let histories = [history, references[0], references[1]];
-        let (examination, mut attribution) = match self.why_incomparable(histories, names) {
+        let (finding, mut attribution) = match self.why_incomparable(histories, names) {
             Some(reason) => self.undecided(reason),
             None => self.conclude_with_caveats(&self.compare_run(histories, is_ordered, names)),
         };
         attribution.assumed_questions =
             &self.learned.batching.questions() | &self.learned.conflicts;
-        if examination.finding.result == FindingResult::Holds {
+        if finding.result == FindingResult::Holds {
             attribution.assumed_questions.extend(self.doubts(histories));
         }
-        (examination, attribution)
+        (finding, attribution)
     }
 
-    fn conclude_with_caveats(
-        &self,
-        comparison: &RunComparison<'_>,
-    ) -> (Examination, EventAttribution) {
-        let (mut examination, attribution) = self.conclude(comparison);
-        if examination.finding.result == FindingResult::Indeterminate {
-            return (examination, attribution);
+    fn conclude_with_caveats(&self, comparison: &RunComparison<'_>) -> (Finding, EventAttribution) {
+        let (mut finding, attribution) = self.conclude(comparison);
+        if finding.result == FindingResult::Indeterminate {
+            return (finding, attribution);
         }
         let [history, reference, _] = comparison.run.histories;
         match self.caveats(comparison) {
             Ok(mut caveats) => {
                 caveats.extend(self.unjudged_keys(&[reference, history]));
-                caveats.into_iter().for_each(|caveat| examination.add_caveat(caveat));
-                (examination, attribution)
+                caveats.into_iter().for_each(|caveat| finding.add_caveat(caveat));
+                (finding, attribution)
             }
             Err(reason) => self.undecided(reason),
         }

@@ -12,7 +12,7 @@ use super::questions::{Question, describe};
 use super::races::overlap::Undecided;
 use super::rules::{Ruling, SET_ASIDE};
 use super::{EventAttribution, StateSpec, rows};
-use crate::checks::Examination;
+use crate::checks::Finding;
 use crate::checks::finding::{Tally, format_count, format_ids};
 use crate::names::setting_names::SettingNames;
 
@@ -52,10 +52,7 @@ impl<'a> Obstacles<'a> {
 }
 
 impl StateSpec {
-    pub(super) fn conclude(
-        &self,
-        comparison: &RunComparison<'_>,
-    ) -> (Examination, EventAttribution) {
+    pub(super) fn conclude(&self, comparison: &RunComparison<'_>) -> (Finding, EventAttribution) {
         let names = comparison.run.names;
         let mut judged = Vec::from_iter(&comparison.tables);
         judged.retain(|table| self.judges(table.expected()));
@@ -65,11 +62,8 @@ impl StateSpec {
             return self.undecided((*reason).clone());
         }
         if failures.is_empty() && undecided.is_empty() && !questions.is_empty() {
-            let examination = tally.finish_undecided(describe(&questions, names));
-            return (
-                examination,
-                EventAttribution { open_questions: questions, ..Default::default() },
-            );
+            let finding = tally.finish_undecided(describe(&questions, names));
+            return (finding, EventAttribution { open_questions: questions, ..Default::default() });
         }
         judged.iter().flat_map(|table| rows(table.expected())).for_each(|_| tally.count_item());
         for reason in &undecided {
@@ -78,11 +72,11 @@ impl StateSpec {
         let obstacle = undecided.first().map(|reason| Undecided::Incomparable((*reason).clone()));
         let attribution = EventAttribution { obstacle, ..tally_failures(&mut tally, &failures) };
         let count = judged.iter().flat_map(|table| table.unexplained()).count();
-        let mut examination = tally.finish(format_count(count as u64, "difference"));
+        let mut finding = tally.finish(format_count(count as u64, "difference"));
         for note in self.notes(comparison, &judged) {
-            examination.finding.observed += &format!("; {note}");
+            finding.observed += &format!("; {note}");
         }
-        (examination, attribution)
+        (finding, attribution)
     }
 
     /// The warnings of a comparison, and what it has left out.

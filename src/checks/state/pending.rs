@@ -394,7 +394,7 @@ mod tests {
         let run = history_from(&tables, Some(NOW_MS), &[Event::StillPolling { quiet_s: 84 }]);
         for (settle_s, result) in [(79, Indeterminate), (80, Violated)] {
             let spec = StateSpec { settle_s: Some(settle_s), ..StateSpec::default() };
-            let finding = spec.compare(&run, [&reference; 2], true, SettingNames::FLAGS).0.finding;
+            let finding = spec.compare(&run, [&reference; 2], true, SettingNames::FLAGS).0;
             assert_eq!(finding.result, result, "{finding:?}");
         }
     }
@@ -415,7 +415,7 @@ mod tests {
             let events = [Event::StillPolling { quiet_s: 84 }, Event::Decided(decision)];
             let run = history_from(&tables, Some(NOW_MS), &events);
             let spec = StateSpec::default();
-            let finding = spec.compare(&run, [&reference; 2], true, SettingNames::FLAGS).0.finding;
+            let finding = spec.compare(&run, [&reference; 2], true, SettingNames::FLAGS).0;
             assert!(finding.result == result && finding.observed.contains(text), "{finding:?}");
         }
     }

@@ -49,7 +49,7 @@ fn judge(tables: &[Table], failed: &[u32], pairs: &[&[u32]]) -> (FindingResult, 
         names: SettingNames::KEYS,
     };
     let outcome = run.judge().expect("a failed request");
-    (outcome.examination.finding.result, outcome.needs_runs_without.map(Vec::from_iter))
+    (outcome.finding.result, outcome.needs_runs_without.map(Vec::from_iter))
 }
 
 #[test]

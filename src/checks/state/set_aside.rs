@@ -96,7 +96,7 @@ mod tests {
         let reference = run(BOTH_PAID, "");
         let spec = StateSpec { allow_stored_failures, ..StateSpec::default() };
         let actual = run(payments, failures);
-        spec.compare(&actual, [&reference; 2], true, SettingNames::KEYS).0.finding.result
+        spec.compare(&actual, [&reference; 2], true, SettingNames::KEYS).0.result
     }
 
     #[test]

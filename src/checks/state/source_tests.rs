@@ -23,13 +23,13 @@ fn history(tables: &[Table]) -> History {
 }
 
 /// The broker promises no order.
-fn examine(spec: &StateSpec, run: &[Table], reference: &[Table]) -> Examination {
+fn examine(spec: &StateSpec, run: &[Table], reference: &[Table]) -> Finding {
     let reference = history(reference);
     spec.compare(&history(run), [&reference; 2], false, SettingNames::FLAGS).0
 }
 
 fn compare(spec: &StateSpec, run: &[Table], reference: &[Table]) -> Finding {
-    examine(spec, run, reference).finding
+    examine(spec, run, reference)
 }
 
 fn control(run: &[Table], reference: &[Table]) -> Finding {
@@ -78,10 +78,9 @@ fn each_source_must_notice_the_withheld_event_or_be_unaffected_by_it() {
     ] {
         let run = [table("t", WITHOUT_SEVENTH), in_control];
         let spec = StateSpec { withheld: Some(7), ..StateSpec::default() };
-        let Examination { finding, caveats, .. } =
-            examine(&spec, &run, &[table("t", BOTH), in_reference]);
+        let finding = examine(&spec, &run, &[table("t", BOTH), in_reference]);
         assert_eq!(finding.result, result, "{finding:?}");
-        assert_eq!(caveats.first().map(ToString::to_string), caveat, "{finding:?}");
+        assert_eq!(finding.caveats.first().map(ToString::to_string), caveat, "{finding:?}");
     }
 }
 
@@ -131,7 +130,7 @@ fn a_finished_run_of_an_unusable_service_is_no_reference() {
         detail: String::from("crashed 5 times"),
     };
     let reference = history_from(&tables, None, &[trouble]);
-    let finding = spec.compare(&reference, [&reference; 2], false, SettingNames::FLAGS).0.finding;
+    let finding = spec.compare(&reference, [&reference; 2], false, SettingNames::FLAGS).0;
     assert!(finding.result == Indeterminate && finding.observed.contains("crashed 5 times"));
 }
 

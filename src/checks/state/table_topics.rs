@@ -36,7 +36,7 @@ mod tests {
             history_from(&[table], None, &[])
         };
         let reference = history("key=k-1 value=7", 10);
-        spec.compare(&history(rows, 1), [&reference; 2], false, SettingNames::KEYS).0.finding.result
+        spec.compare(&history(rows, 1), [&reference; 2], false, SettingNames::KEYS).0.result
     }
 
     #[test]

@@ -73,7 +73,7 @@ pub(super) fn planned_seventh_event() -> Event {
 
 fn compare(spec: &StateSpec, runs: [&[Table]; 3], is_ordered: bool) -> Finding {
     let [run, first, second] = runs.map(history);
-    spec.compare(&run, [&first, &second], is_ordered, SettingNames::KEYS).0.finding
+    spec.compare(&run, [&first, &second], is_ordered, SettingNames::KEYS).0
 }
 
 /// Compares one table with the default options. The run comes first, then its references.
@@ -139,9 +139,9 @@ fn a_changed_row_without_a_key_is_not_called_a_loss() {
     let reference = history(&[expected]);
     for (rows, lost) in [("k=a sum=532,k=b sum=5", vec![]), ("k=b sum=5", vec!["e-0007"])] {
         let run = history(&[keyless(rows)]);
-        let (examination, events) =
+        let (finding, events) =
             StateSpec::default().compare(&run, [&reference; 2], true, SettingNames::FLAGS);
-        assert_eq!(examination.finding.result, Violated);
+        assert_eq!(finding.result, Violated);
         assert_eq!(Vec::from_iter(events.lost), lost);
     }
 }
@@ -209,7 +209,7 @@ fn compare_timed(spec: &StateSpec, [first, second, run]: [&str; 3], writes: u64)
         history_from(&[table], Some((1_800_000_000 + delay_s) * 1000), &[])
     };
     let references = [&started(first, 0, 1), &started(second, 100, 1)];
-    spec.compare(&started(run, 200, writes), references, true, SettingNames::KEYS).0.finding
+    spec.compare(&started(run, 200, writes), references, true, SettingNames::KEYS).0
 }
 
 #[test]
@@ -255,10 +255,8 @@ fn a_missing_row_is_undecided_only_while_a_polled_job_can_still_write_it() {
         ("o=e-1 done=f at=1800000000", polling, Violated),
     ] {
         let actual = run("o=e-1", jobs, events);
-        let finding = StateSpec::default()
-            .compare(&actual, [&reference; 2], true, SettingNames::FLAGS)
-            .0
-            .finding;
+        let finding =
+            StateSpec::default().compare(&actual, [&reference; 2], true, SettingNames::FLAGS).0;
         assert_eq!(finding.result, result, "{jobs}: {finding:?}");
         let advice = match result {
             Indeterminate => "set `--settle` above its longest lease, and to at least 80",
@@ -296,6 +294,6 @@ fn a_bad_message_in_the_dlq_is_not_a_valid_event_that_needs_a_redrive() {
     let spec = StateSpec { bad_message_before: Some(1), ..StateSpec::default() };
     let changes = spec.changes(&run, [&reference; 2], true);
     assert_eq!(Vec::from_iter(changes.dead_lettered), ["e-0001"]);
-    let finding = spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0.finding;
+    let finding = spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0;
     assert!(finding.observed.contains("warning: e-0001 went to the DLQ"), "{finding:?}");
 }

@@ -80,11 +80,11 @@ pub(super) mod tests {
 
     /// The run must fail unless there are questions.
     pub(in crate::checks::state) fn ask(run: &History, serial: &History) -> Vec<Question> {
-        let (examination, attribution) =
+        let (finding, attribution) =
             StateSpec::default().compare(run, [serial; 2], true, SettingNames::FLAGS);
         let questions = Vec::from_iter(attribution.open_questions);
         let expected = if questions.is_empty() { Violated } else { Indeterminate };
-        assert_eq!(examination.finding.result, expected);
+        assert_eq!(finding.result, expected);
         questions
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::bad_message::{acknowledged_events, events_with_effects};
 use super::{EventAttribution, StateSpec, recorded_tables, unfinished_reason};
-use crate::checks::{Examination, format_count};
+use crate::checks::{Finding, format_count};
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind, events_in};
 use crate::names::setting_names::SettingNames;
@@ -15,7 +15,7 @@ impl StateSpec {
     pub(crate) fn vanished_events(
         &self,
         histories: [&History; 3],
-    ) -> Option<(Examination, EventAttribution)> {
+    ) -> Option<(Finding, EventAttribution)> {
         let has_event_rows = |table: &&Table| {
             let label = table.label();
             let is_regrouped = self.is_table_topic(table)
@@ -42,8 +42,8 @@ impl StateSpec {
                 "acknowledged without the effect that it has in another run",
             );
         }
-        let examination = tally.finish(format_count(lost.len() as u64, "lost event"));
-        Some((examination, EventAttribution { lost, ..EventAttribution::default() }))
+        let finding = tally.finish(format_count(lost.len() as u64, "lost event"));
+        Some((finding, EventAttribution { lost, ..EventAttribution::default() }))
     }
 }
 

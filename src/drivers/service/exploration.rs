@@ -395,8 +395,8 @@ fn count_selected(entries: &[Entry]) -> usize {
 /// Whether the burst ended like both serial runs. If not, the fault-free cell reports the reason.
 fn agree(spec: &StateSpec, histories: &[History]) -> bool {
     let [first, second, burst] = histories else { return false };
-    let (examination, _) = spec.compare(burst, [first, second], true, SettingNames::FLAGS);
-    examination.finding.result == FindingResult::Holds
+    let (finding, _) = spec.compare(burst, [first, second], true, SettingNames::FLAGS);
+    finding.result == FindingResult::Holds
 }
 
 fn is_of_recovery(selector: &str) -> bool {

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::io;
 
 use super::{Aspect, CellChange, CellResult, Diff, Pin, Run, RunDifference, Transition, Verdict};
-use crate::checks::Finding;
+use crate::checks::{Extent, Finding};
 use crate::names::identity::CellId;
 use crate::names::{Outcome, serialized_name};
 use crate::reports::console::Style;
@@ -265,6 +265,8 @@ fn to_finding(part: &FindingPart) -> Finding {
         observed: part.observed.clone(),
         events: part.events.clone(),
         grade: part.grade,
+        extent: Extent::default(),
+        caveats: Vec::new(),
     }
 }
 

@@ -92,6 +92,8 @@ mod tests {
             observed: String::new(),
             events: events.split_whitespace().map(String::from).collect(),
             grade: EvidenceSource::Broker,
+            extent: Default::default(),
+            caveats: Vec::new(),
         }]
     }
 

@@ -113,6 +113,8 @@ impl Run {
             observed: String::new(),
             events: BTreeSet::new(),
             grade: EvidenceSource::Ledger,
+            extent: Default::default(),
+            caveats: Vec::new(),
         }];
     }
 

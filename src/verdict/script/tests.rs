@@ -103,6 +103,8 @@ fn finding(check: &str, result: FindingResult, events: &[&str]) -> Finding {
         observed: String::new(),
         events: events.iter().map(|event| (*event).to_owned()).collect(),
         grade: EvidenceSource::Claimed,
+        extent: Default::default(),
+        caveats: Vec::new(),
     }
 }
 

@@ -48,7 +48,7 @@ fn history(tables: &[Table]) -> History {
 fn judge([serial, burst, run]: [Table; 3]) -> FindingResult {
     let [serial, burst, run] = [serial, burst, run].map(|table| history(&[table]));
     let spec = StateSpec::default().learn_from(&Burst::of(&burst, [&serial; 2], true));
-    spec.compare(&run, [&serial; 2], true, SettingNames::KEYS).0.finding.result
+    spec.compare(&run, [&serial; 2], true, SettingNames::KEYS).0.result
 }
 
 fn judge_burst(serial: &str, burst: &str) -> FindingResult {
@@ -170,9 +170,9 @@ fn ask(spec: &StateSpec, runs: [Vec<Table>; 3]) -> (FindingResult, String) {
         history(&tables)
     });
     let spec = spec.learn_from(&Burst::of(&burst, [&serial; 2], true));
-    let (examination, attribution) = spec.compare(&run, [&serial; 2], true, SettingNames::KEYS);
+    let (finding, attribution) = spec.compare(&run, [&serial; 2], true, SettingNames::KEYS);
     let columns = attribution.assumed_questions.iter().filter_map(Question::ignored_column);
-    (examination.finding.result, Vec::from_iter(columns.cloned()).join(","))
+    (finding.result, Vec::from_iter(columns.cloned()).join(","))
 }
 
 #[test]

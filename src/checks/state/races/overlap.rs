@@ -14,7 +14,7 @@ use crate::checks::state::dead_letters::dlq_events;
 use crate::checks::state::incomparable::Incomparable;
 use crate::checks::state::questions::{Question, describe};
 use crate::checks::state::{StateSpec, recorded_tables, rows};
-use crate::checks::{Examination, format_count, format_ids};
+use crate::checks::{Finding, format_count, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::checkpoint::Checkpoint;
 use crate::evidence::event::table::{Table, TableKind};
@@ -110,9 +110,9 @@ impl StateSpec {
     }
 
     /// The `state` finding of an overlap.
-    pub(crate) fn examine_overlap(&self, verdict: &Result<Verdict, Undecided>) -> Examination {
+    pub(crate) fn examine_overlap(&self, verdict: &Result<Verdict, Undecided>) -> Finding {
         let mut tally = self.tally();
-        let mut examination = match verdict {
+        let mut finding = match verdict {
             Err(reason) => tally.finish_undecided(reason),
             Ok(Verdict::Explained(explanation)) => {
                 (0..explanation.pairs).for_each(|_| tally.count_item());
@@ -125,8 +125,8 @@ impl StateSpec {
                 tally.finish("a race")
             }
         };
-        examination.finding.expected = String::from("the state of a serial run after each pair");
-        examination
+        finding.expected = String::from("the state of a serial run after each pair");
+        finding
     }
 
     /// Asks about a record of conflicts only if the later pairs pass with the answers.

@@ -373,7 +373,7 @@ fn copies_for_every_event_are_a_risk_and_one_of_them_is_enough() {
     let judge = |run: &str, usual: &str| {
         let [run, usual] = [run, usual].map(|rows| history(3, &[output(rows)]));
         let spec = StateSpec::default();
-        let finding = spec.compare(&run, [&usual; 2], true, SettingNames::KEYS).0.finding;
+        let finding = spec.compare(&run, [&usual; 2], true, SettingNames::KEYS).0;
         (finding.result, shows(Risk::OutputCopies, &spec, "error", [&run, &usual, &usual]))
     };
     let all_twice = format!("{ALL_PAID}, {ALL_PAID}");

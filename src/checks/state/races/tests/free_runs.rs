@@ -19,7 +19,7 @@ const OVERTAKEN: [Action; 2] = [Commit(2), Commit(1)];
 fn compare(service: &Service, history: &History, testimony: &Testimony) -> Finding {
     let mut spec = service.spec.clone();
     spec.learned.testimony = testimony.clone();
-    spec.compare(history, service.references(), false, SettingNames::KEYS).0.finding
+    spec.compare(history, service.references(), false, SettingNames::KEYS).0
 }
 
 /// Supplies witness runs as the driver does. There must be no verdict while one is missing.

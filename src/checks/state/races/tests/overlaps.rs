@@ -26,7 +26,7 @@ fn judge(service: &mut Service, overlap: &History) -> Result<Verdict, Undecided>
             Ok(Verdict::Race(_)) => Violated,
             Err(_) => Indeterminate,
         };
-        assert_eq!(service.spec.examine_overlap(&verdict).finding.result, expected);
+        assert_eq!(service.spec.examine_overlap(&verdict).result, expected);
         match verdict {
             Err(Undecided::Lacks(Lack::Runs(runs))) => service.run_witnesses(runs),
             verdict => return verdict,

@@ -6,7 +6,7 @@ fn after_bad_message(records: &[Timed], usual: &[Timed]) -> (FindingResult, Opti
     let spec = StateSpec { bad_message_before: Some(2), ..StateSpec::default() };
     let run = history(4, records);
     let reference = history(3, usual);
-    let finding = spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0.finding;
+    let finding = spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0;
     (finding.result, shows(Risk::Malformed, &spec, "error", [&run, &reference, &reference]))
 }
 
@@ -62,7 +62,7 @@ fn a_stop_that_is_allowed_is_a_risk_and_skipping_events_is_a_failure() {
     let reference = history(3, &[payments(ALL_PAID)]);
     let judge = |records: &[Timed]| {
         let run = history(3, records);
-        let finding = spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0.finding;
+        let finding = spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0;
         (finding.result, shows(Risk::ExpiredOffset, &spec, "error", [&run, &reference, &reference]))
     };
     let first = || payments("order=e-0001");
@@ -96,7 +96,7 @@ fn an_accepted_bad_message_may_take_the_last_item_from_a_good_event() {
             witness: true,
             ..StateSpec::default()
         };
-        spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0.finding.result
+        spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0.result
     };
     let displaced = "order=e-0001, order=e-0004, order=e-0002";
     assert_eq!(judge(true, ALL_PAID, displaced), Holds);
@@ -130,7 +130,7 @@ fn an_accepted_bad_message_does_not_explain_that_redelivered_events_are_counted_
     for (totals, expected) in [("name=all n=4", Holds), ("name=all n=5", Violated)] {
         let totals = stored(TableKind::Database, "totals", totals);
         let run = history(4, &[totals, offset(4), redelivery.clone()]);
-        let finding = spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0.finding;
+        let finding = spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0;
         assert_eq!(finding.result, expected, "{finding:?}");
     }
 }
