@@ -106,7 +106,7 @@ impl BaselineReport {
     /// and the comparison's. Cells that the run did not select do not count as missing. The plan
     /// shows which scenarios are unchanged.
     pub(crate) fn compare(&self, report: &RunReport, plan: &Plan, code: u8) -> u8 {
-        let rendered = json::render(report).map_err(|error| error.to_string());
+        let rendered = json::render(report, None).map_err(|error| error.to_string());
         let new: Report = match rendered.and_then(|text| text.parse()) {
             Ok(new) => new,
             Err(reason) => {

@@ -26,7 +26,7 @@ pub(crate) fn judge(dir: &Path) -> u8 {
     let details = &rejudged.details;
     let code =
         merge::require_shards(dir, &rejudged.run, output::print_report(report, details, dir));
-    let current = match reports::json::render_with(report, details.service.as_ref()) {
+    let current = match reports::json::render(report, details.service.as_ref()) {
         Ok(text) => text.into_bytes(),
         Err(error) => {
             return output::fail(exit::INCONCLUSIVE, format!("cannot render the report: {error}"));

@@ -8,15 +8,13 @@ pub(super) mod rejudge;
 
 use std::path::Path;
 
-use serde_json::Value;
-
 use self::rejudge::{Differences, RejudgedRun};
 use super::exit;
 use super::output::{self, format_list};
 use crate::drivers::pipeline::output_dir;
 use crate::reports::conformance::CONFORMANCE_FILE;
 use crate::reports::conformance::file::ConformanceFile;
-use crate::reports::json::{self, Document, ReportFile};
+use crate::reports::json::{self, Document};
 use crate::reports::{JSON_FILE, early_end_reason};
 use crate::saved::limit::SizeLimit;
 use crate::saved::parse_versioned;
@@ -55,7 +53,7 @@ pub(crate) fn verify(path: &Path, expected_hash: Option<&RootHash>) -> u8 {
     }
     differences.edits.extend(rejudged.check_evidence());
     differences.add("", stored.check(&rejudged));
-    if let Content::Report { document, .. } = &stored.content
+    if let Content::Report(document) = &stored.content
         && path.is_dir()
     {
         differences.edits.extend(pages::check(dir, document, rejudged.run.revision));
@@ -123,7 +121,7 @@ pub(super) struct StoredDocument {
 }
 
 enum Content {
-    Report { document: Box<Document>, service: Option<Value> },
+    Report(Box<Document>),
     Conformance(Box<ConformanceFile>),
 }
 
@@ -140,20 +138,17 @@ impl StoredDocument {
             let file = ConformanceFile::parse(&text)?;
             (file.to_yaml()?, Content::Conformance(Box::new(file)))
         } else {
-            let mut report: ReportFile =
+            let report: Document =
                 parse_versioned(path, &text, REPORT_VERSION).map_err(|e| e.to_string())?;
             let canonical = json::to_pretty_string(&report).map_err(|e| e.to_string())?;
-            let service = report.service.take();
-            (canonical, Content::Report { document: Box::new(report.into()), service })
+            (canonical, Content::Report(Box::new(report)))
         };
         Ok(Self { content, is_canonical: text == canonical })
     }
 
     pub(super) fn check(&self, rejudged: &RejudgedRun) -> Differences {
         let mut differences = match &self.content {
-            Content::Report { document, service } => {
-                rejudged.check_report(document, service.as_ref())
-            }
+            Content::Report(document) => rejudged.check_report(document),
             Content::Conformance(file) => conformance::check(file, rejudged),
         };
         if !self.is_canonical {

@@ -22,9 +22,9 @@ use crate::verdict::{
     WorkerRun,
 };
 
-/// The content of `report.json`, without its `service` object.
+/// The content of `report.json`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(from = "ReportFile")]
+#[serde(deny_unknown_fields)]
 pub struct Document {
     pub version: u32,
     pub run: RunPart,
@@ -33,27 +33,9 @@ pub struct Document {
     /// The result at each crash point. Only a sweep has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_map: Option<CrashMap>,
-}
-
-/// The whole file: a [`Document`] and its `service` object.
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct ReportFile {
-    version: u32,
-    run: RunPart,
-    cells: Vec<CellPart>,
-    summary: Summary,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    crash_map: Option<CrashMap>,
     /// A [`ServiceResult`]. It is only ever compared, so that of any revision can be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service: Option<Value>,
-}
-
-impl From<ReportFile> for Document {
-    fn from(ReportFile { version, run, cells, summary, crash_map, .. }: ReportFile) -> Self {
-        Self { version, run, cells, summary, crash_map }
-    }
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -197,26 +179,8 @@ pub struct WaitPart {
 }
 
 /// The same report always gives the same bytes. No value in a report can cause an error.
-pub fn render(report: &RunReport) -> io::Result<String> {
-    render_with(report, None)
-}
-
-pub(crate) fn render_with(
-    report: &RunReport,
-    service: Option<&ServiceResult>,
-) -> io::Result<String> {
-    let Document { version, run, cells, summary, crash_map } = document(report);
-    let service = service.map(serde_json::to_value).transpose()?;
-    to_pretty_string(&ReportFile { version, run, cells, summary, crash_map, service })
-}
-
-/// The whole content of `report.json`.
-pub(crate) fn to_value(document: &Document, service: Option<&Value>) -> Value {
-    let mut value = json!(document);
-    if let Some(service) = service {
-        value["service"] = service.clone();
-    }
-    value
+pub fn render(report: &RunReport, service: Option<&ServiceResult>) -> io::Result<String> {
+    to_pretty_string(&document(report, service))
 }
 
 /// Indented JSON with a final line feed. Characters that are unsafe in a terminal are escaped.
@@ -235,7 +199,7 @@ pub(crate) fn to_pretty_string(value: &impl Serialize) -> io::Result<String> {
     Ok(escaped + "\n")
 }
 
-pub fn document(report: &RunReport) -> Document {
+pub fn document(report: &RunReport, service: Option<&ServiceResult>) -> Document {
     let run = &report.run;
     Document {
         version: REPORT_VERSION,
@@ -260,6 +224,7 @@ pub fn document(report: &RunReport) -> Document {
         cells: report.cells.iter().map(|cell| cell_part(cell, &run.servers)).collect(),
         summary: report.summary.clone(),
         crash_map: report.crash_map.clone(),
+        service: service.map(|result| json!(result)),
     }
 }
 

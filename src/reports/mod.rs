@@ -86,7 +86,7 @@ type Renderer = fn(&RunReport, &Diagnostics, junit::TestNaming) -> io::Result<St
 /// The name and renderer of each report file. A new format needs one module and one line here.
 const FORMATS: [(&str, Renderer); 4] = [
     (JUNIT_FILE, junit::render_with),
-    (JSON_FILE, |report, diagnostics, _| json::render_with(report, diagnostics.service.as_ref())),
+    (JSON_FILE, |report, diagnostics, _| json::render(report, diagnostics.service.as_ref())),
     (SUMMARY_FILE, |report, diagnostics, _| Ok(markdown::render_with(report, diagnostics))),
     (HTML_FILE, |report, diagnostics, _| Ok(html::render_with(report, diagnostics))),
 ];

@@ -12,7 +12,7 @@ use super::{EvidenceError, RUN_FILE, evidence_error, read_json, verify_hashes};
 use crate::evidence::hashing::sha256_of;
 use crate::names::Outcome;
 use crate::reports::conformance::Conformance;
-use crate::reports::json::{document, to_pretty_string, to_value};
+use crate::reports::json::{document, to_pretty_string};
 use crate::reports::{RunDetails, write_atomically};
 use crate::verdict::RunReport;
 
@@ -33,9 +33,8 @@ pub(crate) type ListedCells<'a> = BTreeSet<(&'a str, &'static str)>;
 
 impl VerdictDigests {
     pub(crate) fn of(report: &RunReport, details: &RunDetails) -> Self {
-        let service = details.service.as_ref().map(|result| json!(result));
         Self {
-            report_sha256: report_digest(to_value(&document(report), service.as_ref())),
+            report_sha256: report_digest(json!(document(report, details.service.as_ref()))),
             outcomes_sha256: outcomes_digest(&cells_of_report(report)),
         }
     }

@@ -54,7 +54,7 @@ fn every_sample_matches_its_golden_files() {
     for name in SAMPLES {
         let report = sample(name);
         assert_golden_report(&format!("{name}.junit"), &render_junit(&report).unwrap());
-        assert_golden_report(&format!("{name}.report"), &render_json(&report).unwrap());
+        assert_golden_report(&format!("{name}.report"), &render_json(&report, None).unwrap());
         assert_golden_report(&format!("{name}.summary"), &render_markdown(&report));
         assert_golden_report(&format!("{name}.console"), &console_text(&report));
     }
@@ -331,7 +331,7 @@ fn report_schema() -> Value {
 }
 
 fn json_report(name: &str) -> Value {
-    serde_json::from_str(&render_json(&sample(name)).unwrap()).unwrap()
+    serde_json::from_str(&render_json(&sample(name), None).unwrap()).unwrap()
 }
 
 #[test]
@@ -405,9 +405,9 @@ fn every_schema_object_is_closed_and_requires_all_its_properties() {
 fn json_report_round_trips() {
     for name in SAMPLES {
         let report = sample(name);
-        let text = render_json(&report).unwrap();
+        let text = render_json(&report, None).unwrap();
         let parsed: Document = serde_json::from_str(&text).unwrap();
-        assert_eq!(parsed, json_document(&report), "{name}");
+        assert_eq!(parsed, json_document(&report, None), "{name}");
     }
 }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::fields;
 use crate::reports::RunDetails;
-use crate::reports::json::{Document, document, to_value};
+use crate::reports::json::{Document, document};
 use crate::saved::combine;
 use crate::saved::digests::{VerdictDigests, report_digest};
 use crate::saved::parts::{SavedRun, is_merged};
@@ -92,21 +92,23 @@ impl RejudgedRun {
         problems
     }
 
-    pub(super) fn check_report(&self, stored: &Document, service: Option<&Value>) -> Differences {
-        let stored_json = to_value(stored, service);
-        let current = document(&self.run.report);
-        let current_service = self.details.service.as_ref().map(|result| json!(result));
-        let current_json = to_value(&current, current_service.as_ref());
+    pub(super) fn check_report(&self, stored: &Document) -> Differences {
+        let current = document(&self.run.report, self.details.service.as_ref());
+        let (stored_json, current_json) = (json!(stored), json!(current));
         let edits = fields::differences(&stored_json, &current_json);
         if edits.is_empty() || !self.is_older_revision() {
             return Differences { edits, results: Vec::new() };
         }
+        // The `service` object of an older revision is compared only by its results.
+        let has_service = stored.service.is_some();
+        let stored = &Document { service: None, ..stored.clone() };
+        let current = Document { service: None, ..current };
         let mut differences = self.compare_older_report(stored, &current);
         if differences.is_empty() && self.has_current_wording() {
             differences.results = fields::differences(&json!(stored), &json!(current));
         }
         // A run from before the facts of a service were saved may have no `service`.
-        if service.is_some() || self.run.parts.iter().any(|part| part.facts.is_some()) {
+        if has_service || self.run.parts.iter().any(|part| part.facts.is_some()) {
             differences.results.extend(compare_service(&stored_json, &current_json));
         }
         let Some(recorded) = &self.run.digests else { return differences };
@@ -240,7 +242,7 @@ pub(super) mod tests {
         let mut rejudged = RejudgedRun::new(SavedRun::load(&dir).unwrap(), &dir);
         let stored: Document = serde_json::from_str(&read("report.json")).unwrap();
         rejudged.run.digests = Some(VerdictDigests {
-            report_sha256: report_digest(to_value(&stored, None)),
+            report_sha256: report_digest(json!(stored)),
             ..VerdictDigests::of(&rejudged.run.report, &rejudged.details)
         });
         (rejudged, read(file))
@@ -256,7 +258,7 @@ pub(super) mod tests {
 
     /// The numbers of edits and of changed results.
     fn count(rejudged: &RejudgedRun, stored: &Document) -> (usize, usize) {
-        let Differences { edits, results } = rejudged.check_report(stored, None);
+        let Differences { edits, results } = rejudged.check_report(stored);
         (edits.len(), results.len())
     }
 
@@ -268,7 +270,7 @@ pub(super) mod tests {
             let stored: Document = serde_json::from_str(&text).unwrap();
             assert_eq!(count(&rejudged, &stored), (0, 0));
             change_rule(&mut rejudged);
-            let Differences { edits, results } = rejudged.check_report(&stored, None);
+            let Differences { edits, results } = rejudged.check_report(&stored);
             assert_eq!((edits.len(), results.len()), (0, 1), "{edits:?}");
             assert!(results[0].contains("was pass, is now inconclusive"), "{results:?}");
             let changes: [fn(&mut Document); 3] = [
@@ -279,7 +281,7 @@ pub(super) mod tests {
             for change in changes {
                 let mut edited = stored.clone();
                 change(&mut edited);
-                assert!(!rejudged.check_report(&edited, None).edits.is_empty());
+                assert!(!rejudged.check_report(&edited).edits.is_empty());
             }
         }
     }
@@ -304,9 +306,9 @@ pub(super) mod tests {
         rejudged.run.report.cells[0].client_attested = None;
         assert_eq!(count(&rejudged, &stored), (0, 2));
         // `judge` has replaced the report.
-        assert_eq!(count(&rejudged, &document(&rejudged.run.report)), (0, 0));
+        assert_eq!(count(&rejudged, &document(&rejudged.run.report, None)), (0, 0));
         rejudged.run.report.run.root_hash.clear();
-        assert!(!rejudged.check_report(&stored, None).edits.is_empty());
+        assert!(!rejudged.check_report(&stored).edits.is_empty());
     }
 
     #[test]
@@ -320,6 +322,6 @@ pub(super) mod tests {
         rejudged.run.report.cells[0].histories.rotate_right(1);
         assert_eq!(count(&rejudged, &stored), (0, 1));
         stored.cells[0].histories[1].unit.push('1');
-        assert!(!rejudged.check_report(&stored, None).edits.is_empty());
+        assert!(!rejudged.check_report(&stored).edits.is_empty());
     }
 }

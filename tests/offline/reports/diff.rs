@@ -35,7 +35,7 @@ fn regression_matches_its_golden_files() {
 
 #[test]
 fn external_text_is_escaped_in_a_comparison() {
-    let new: DiffReport = render_json(&sample("hostile-strings")).unwrap().parse().unwrap();
+    let new: DiffReport = render_json(&sample("hostile-strings"), None).unwrap().parse().unwrap();
     let mut old = new.clone();
     old.cells[0].outcome = Outcome::Pass;
     let diff = compare(&old, &new);

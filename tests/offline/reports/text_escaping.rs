@@ -118,7 +118,7 @@ impl RenderedReports {
             junit: render_junit(report).unwrap(),
             markdown: render_markdown(report),
             console: console_text(report),
-            json: render_json(report).unwrap(),
+            json: render_json(report, None).unwrap(),
         }
     }
 
@@ -164,7 +164,7 @@ fn no_payload_changes_the_structure_of_any_format() {
         assert_eq!(hostile.markdown.lines().count(), harmless.markdown.lines().count());
         assert!(!without_code(&hostile.markdown).contains(['<', '\r']), "{payload:.80?}");
         let document: Value = serde_json::from_str(&hostile.json).unwrap();
-        assert_eq!(document, serde_json::to_value(json_document(&hostile_report)).unwrap());
+        assert_eq!(document, serde_json::to_value(json_document(&hostile_report, None)).unwrap());
     }
 }
 
