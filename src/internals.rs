@@ -18,6 +18,7 @@ pub use crate::evidence::event::{
     ProbeTiming, Process, ReadKind, Record, SettleStep, TopicCounts,
 };
 pub use crate::evidence::hashing::{sha256_of, sha256_of_file};
+pub use crate::evidence::source::HistorySource;
 pub use crate::names::{
     BrokerKind, CallOutcome, EventSet, EvidenceSource, Failpoint, ID_PATTERN, Level, Operation,
     Properties, Role, RowStatus, ServerKind, TopicRole, serialized_name,
@@ -36,10 +37,10 @@ pub use crate::reports::diff::{
 };
 pub use crate::reports::html::{Logs, render as render_html};
 pub use crate::reports::json::{Document, document as json_document, render as render_json};
-pub use crate::reports::junit::render as render_junit;
+pub use crate::reports::junit::{TestNaming, render as render_junit};
 pub use crate::reports::logs::{LogTail, tails as log_tails};
 pub use crate::reports::markdown::render as render_markdown;
-pub use crate::reports::write_all as write_reports;
+pub use crate::reports::{Diagnostics, write_all as write_reports};
 pub use crate::saved::{read_evidence, read_plan};
 pub use crate::spec::admin::{AdminAction, AdminSpec};
 pub use crate::spec::barrier::BarrierSpec;
@@ -77,8 +78,8 @@ pub use crate::verdict::client_behaviour::ClientBehaviour;
 pub use crate::verdict::crash_map::Harm;
 pub use crate::verdict::timeline::{FinalStateCounts, Timeline, TimelineEntry, TimelineEntryKind};
 pub use crate::verdict::{
-    ControlReport, Counts, Host, KnownStatus, RunRecord, SourcedCount, UnitRun, cell_has_failed,
-    judge as judge_histories,
+    ControlReport, Counts, Host, KnownStatus, RunEvidence, RunRecord, SourcedCount, UnitRun,
+    cell_has_failed, judge as judge_histories,
 };
 pub use crate::wait::{PollOutcome, until as wait_until};
 pub use crate::wire::{

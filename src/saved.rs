@@ -2,10 +2,10 @@
 
 pub(crate) mod combine;
 mod damage;
-mod details;
 pub(crate) mod digests;
 pub(crate) mod limit;
 pub(crate) mod parts;
+mod service_result;
 mod shards;
 
 use std::collections::BTreeMap;

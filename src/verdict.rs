@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use self::crash_map::CrashMap;
+use self::notes::CellNotes;
 use self::timeline::Timeline;
 use crate::checks::Finding;
 use crate::names::{BrokerKind, Cause, EvidenceSource, Level, Outcome, ServerKind};
@@ -57,10 +58,9 @@ mod unfired;
 mod unit;
 mod validity;
 
-pub(crate) use run_report::{RunEvidence, judge_with_notes, summarize};
-pub use run_report::{cell_has_failed, judge};
+pub use run_report::{RunEvidence, cell_has_failed, judge};
 pub(crate) use run_report::{
-    cell_has_failed_from, failed_cells, fails_without_faults, judge_cell, judge_trials,
+    failed_cells, fails_without_faults, judge_cell, judge_trials, summarize,
 };
 
 /// Version of the report document.
@@ -250,6 +250,8 @@ pub struct CellReport {
     pub course: Timeline,
     /// The command that runs this cell again.
     pub reproduce: String,
+    #[serde(skip)]
+    pub(crate) notes: CellNotes,
 }
 
 /// The results of a repeated scenario, and the pass rate that they establish.

@@ -4,8 +4,6 @@ use std::fmt;
 
 use crate::evidence::event::table::Purpose;
 
-pub(crate) const CLAUSE_START: &str = "; caveat: ";
-
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Caveat {
     UntargetedStore {
@@ -33,14 +31,12 @@ pub(crate) enum Caveat {
         written_by: String,
         last_log_line: String,
     },
-    /// Any of those, from a report that has only its text.
-    Rendered(String),
 }
 
 impl Caveat {
     /// To append to an observation or a reason.
     pub(crate) fn to_clause(&self) -> String {
-        format!("{CLAUSE_START}{self}")
+        format!("; caveat: {self}")
     }
 }
 
@@ -82,7 +78,6 @@ impl fmt::Display for Caveat {
                 "{version} cannot start on the data of {written_by}, as the upgrade path declares: \
                  {last_log_line}"
             ),
-            Self::Rendered(text) => f.write_str(text),
         }
     }
 }

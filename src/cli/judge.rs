@@ -23,10 +23,10 @@ pub(crate) fn judge(dir: &Path) -> u8 {
         Err(error) => return output::fail(exit::USAGE, format!("cannot judge: {error}")),
     };
     let report = &rejudged.run.report;
-    let details = &rejudged.details;
+    let service = rejudged.service.as_ref();
     let code =
-        merge::require_shards(dir, &rejudged.run, output::print_report(report, details, dir));
-    let current = match reports::json::render(report, details.service.as_ref()) {
+        merge::require_shards(dir, &rejudged.run, output::print_report(report, service, dir));
+    let current = match reports::json::render(report, service) {
         Ok(text) => text.into_bytes(),
         Err(error) => {
             return output::fail(exit::INCONCLUSIVE, format!("cannot render the report: {error}"));
@@ -39,7 +39,7 @@ pub(crate) fn judge(dir: &Path) -> u8 {
         }
         Some(previous) => supersede(dir, &rejudged, &previous),
     };
-    if let Err(error) = output_dir::write_reports(dir, report, details) {
+    if let Err(error) = output_dir::write_reports(dir, report, service) {
         let message = format!("the verdicts above are valid, but a report is missing: {error}");
         return output::fail(exit::at_least_inconclusive(code), message);
     }

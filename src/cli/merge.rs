@@ -11,7 +11,8 @@ use crate::drivers::pipeline::{output_dir, output_files, previous_run};
 use crate::evidence::limits::checked_file_size;
 use crate::names::Outcome;
 use crate::plan::Cell;
-use crate::reports::{self, RunDetails, json};
+use crate::reports::service::result::ServiceResult;
+use crate::reports::{self, json};
 use crate::saved::parts::{
     MERGED_FILE, MERGED_VERSION, MergeIndex, PARTS_DIR, RunPart, SavedRun, is_merged,
 };
@@ -27,8 +28,8 @@ pub(crate) fn merge(dirs: &[PathBuf], out: &Path) -> u8 {
         return output::fail(exit::USAGE, format!("cannot merge: {error}"));
     }
     match write_merged_run(dirs, out) {
-        Ok((run, details)) => {
-            require_shards(out, &run, output::print_report(&run.report, &details, out))
+        Ok((run, service)) => {
+            require_shards(out, &run, output::print_report(&run.report, service.as_ref(), out))
         }
         Err(error) => {
             let message = format!("cannot merge: {error}");
@@ -73,7 +74,7 @@ pub(super) fn require_complete(dir: &Path, run: &SavedRun, code: u8) -> u8 {
 fn write_merged_run(
     dirs: &[PathBuf],
     out: &Path,
-) -> Result<(SavedRun, RunDetails), Box<dyn Error>> {
+) -> Result<(SavedRun, Option<ServiceResult>), Box<dyn Error>> {
     if out.join(PLAN_FILE).exists() || previous_run::find(out).is_some() {
         let out = out.display();
         return Err(format!("{out} already contains a run; use a different --out").into());
@@ -104,8 +105,8 @@ fn write_merged_run(
     }
     output_files::remove(out, &output_files::documents(out))?;
     reports::write_atomically(out, MERGED_FILE, &json::to_pretty_string(&index)?)?;
-    let (run, details) = SavedRun::seal(out)?;
-    output_dir::write_reports(out, &run.report, &details)?;
+    let (run, service) = SavedRun::seal(out)?;
+    output_dir::write_reports(out, &run.report, service.as_ref())?;
     for name in earlier_parts.difference(&index.parts) {
         let dir = out.join(PARTS_DIR).join(name);
         if !dir.is_symlink() {
@@ -113,7 +114,7 @@ fn write_merged_run(
             let _ = fs::remove_dir(dir);
         }
     }
-    Ok((run, details))
+    Ok((run, service))
 }
 
 /// Copies through a staging file, because the source can be the target of an earlier merge.

@@ -9,9 +9,9 @@ use super::exit;
 use crate::drivers::Error;
 use crate::drivers::pipeline::{FinishedRun, progress};
 pub(crate) use crate::drivers::stderr::message;
-use crate::reports::RunDetails;
 use crate::reports::ci_log::{Syntax, escape_commands};
 use crate::reports::console::{self, Style};
+use crate::reports::service::result::ServiceResult;
 use crate::suite::Problem;
 use crate::verdict::RunReport;
 
@@ -49,13 +49,13 @@ pub(super) fn print_comparison(syntax: Syntax, rendered: io::Result<String>, cod
 
 /// Prints the result of a run that has just ended, and returns its exit code.
 pub(super) fn print_run(run: &FinishedRun) -> u8 {
-    print_report(&run.report, &run.details, &run.dir)
+    print_report(&run.report, run.service.as_ref(), &run.dir)
 }
 
 /// Prints the summary of a run whose reports are in `dir`, and returns the run's exit code.
-pub(super) fn print_report(report: &RunReport, details: &RunDetails, dir: &Path) -> u8 {
+pub(super) fn print_report(report: &RunReport, service: Option<&ServiceResult>, dir: &Path) -> u8 {
     let style = Style::for_stream(&io::stdout());
-    let text = console::render_with(report, details, dir, style, progress::is_verbose());
+    let text = console::render(report, service, dir, style, progress::is_verbose());
     print_result(&text, run_exit_code(report))
 }
 

@@ -13,7 +13,6 @@ pub(crate) type HistoryFiles = BTreeMap<String, Result<PathBuf, String>>;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LoadError {
-    /// `verdict::judge` takes this reason as a string.
     #[error("{0}")]
     Unusable(String),
     #[error(transparent)]
@@ -26,7 +25,7 @@ pub(crate) enum LoadError {
 
 /// The histories of a run.
 #[derive(Clone, Copy)]
-pub(crate) enum HistorySource<'a> {
+pub enum HistorySource<'a> {
     Memory(&'a BTreeMap<String, Result<History, String>>),
     Disk(&'a HistoryFiles),
 }

@@ -6,11 +6,12 @@ use std::io::IsTerminal;
 use std::path::Path;
 
 use super::service::page;
+use super::service::result::ServiceResult;
 use super::service::sections::{Detail, UNLIMITED};
 use super::text::{self, escape_line, escape_short};
 use super::{
-    HTML_FILE, JSON_FILE, JUNIT_FILE, RunDetails, SUMMARY_FILE, acceptance, control_kinds,
-    crash_map, notices, server_config, upgrade_steps, wording,
+    HTML_FILE, JSON_FILE, JUNIT_FILE, SUMMARY_FILE, acceptance, control_kinds, crash_map, notices,
+    server_config, upgrade_steps, wording,
 };
 use crate::names::Outcome;
 use crate::names::setting_names::SettingNames;
@@ -59,15 +60,11 @@ impl Style {
     }
 }
 
-pub fn render(report: &RunReport, output_dir: &Path, style: Style) -> String {
-    render_cells(report, &RunDetails::from_report(report), output_dir, style)
-}
-
 /// The suites of `try` and `chaos` get the report of a service. Others keep the table of cells,
 /// because they can have known deviations, expected losses and pass rates.
-pub(crate) fn render_with(
+pub fn render(
     report: &RunReport,
-    details: &RunDetails,
+    service: Option<&ServiceResult>,
     output_dir: &Path,
     style: Style,
     is_verbose: bool,
@@ -75,24 +72,22 @@ pub(crate) fn render_with(
     let is_generated = report.cells.iter().all(|cell| {
         SettingNames::of_property(&cell.property) == SettingNames::FLAGS && cell.known.is_empty()
     });
-    let Some(result) = details.service.as_ref().filter(|_| is_generated) else {
-        return render_cells(report, details, output_dir, style);
+    let Some(result) = service.filter(|_| is_generated) else {
+        return render_cells(report, service, output_dir, style);
     };
     let page = page::render(result, report, output_dir, style);
     if !is_verbose {
         return page;
     }
-    let only_notes = RunDetails { notes: details.notes.clone(), service: None };
-    render_cells(report, &only_notes, output_dir, style) + &page
+    render_cells(report, None, output_dir, style) + &page
 }
 
 fn render_cells(
     report: &RunReport,
-    details: &RunDetails,
+    service: Option<&ServiceResult>,
     output_dir: &Path,
     style: Style,
 ) -> String {
-    let RunDetails { notes, service } = details;
     let groups = wording::group_by_reason(report);
     let mut lines = outcome_table(&report.cells, &groups, style);
     for group in &groups {
@@ -102,7 +97,7 @@ fn render_cells(
         let needs_explanation =
             first.outcome == Outcome::Inconclusive || report.counts_as_failure(first.outcome);
         let (title, explanation) = match group.len() {
-            1 if needs_explanation => (id, wording::explanation(first, notes)),
+            1 if needs_explanation => (id, wording::explanation(first)),
             // The reason names the skipped events, and the table may truncate it.
             1 if warning.is_some() => (id, escape_line(&first.reason)),
             1 => continue,
@@ -116,18 +111,18 @@ fn render_cells(
     if !report.counts_as_failure(Outcome::Known) {
         lines.extend(known_deviations(&report.cells, style));
     }
-    let entries = acceptance::document(notes.values());
+    let entries = acceptance::document(report.cells_by_id().into_iter().map(|cell| &cell.notes));
     if !entries.is_empty() {
         lines.extend([String::new(), acceptance::INSTRUCTION.to_owned(), String::new()]);
         lines.extend(entries);
     }
     lines.extend(expectation_only_note(&report.cells));
-    for (cell_id, steps) in upgrade_steps::by_cell(notes) {
+    for (cell_id, steps) in upgrade_steps::by_cell(report) {
         lines.push(String::new());
         lines.push(format!("{} in {}", upgrade_steps::TITLE, escape_line(cell_id)));
         lines.extend(steps.iter().map(|step| format!("  {}", escape_line(step))));
     }
-    let settings = server_config::lines(notes, server_config::Detail::Brief);
+    let settings = server_config::lines(report, server_config::Detail::Brief);
     if !settings.is_empty() {
         lines.extend([String::new(), server_config::TITLE.to_owned()]);
         lines.extend(settings.iter().map(|line| format!("  {}", escape_line(line))));
@@ -147,7 +142,7 @@ fn render_cells(
     } else {
         lines.push(String::new());
         lines.extend(notices::lines(report).iter().map(|line| escape_line(line)));
-        for caveat in notices::state_caveats(report, notes) {
+        for caveat in notices::state_caveats(report) {
             lines.push(format!("warning: {}", escape_line(&caveat)));
         }
     }

@@ -16,18 +16,13 @@ use crate::verdict::{CellReport, RunReport};
 mod names;
 mod service;
 
-pub(crate) use names::TestNaming;
+pub use names::TestNaming;
 
 /// The most receipts of one cell that become properties.
 const MAX_RECEIPTS: usize = 64;
 
 /// No string in a report can cause an error.
-pub fn render(report: &RunReport) -> io::Result<String> {
-    render_with(report, &Diagnostics::from_report(report), TestNaming::Versioned)
-}
-
-/// Like [`render`], with a choice of test names.
-pub(super) fn render_with(
+pub fn render(
     report: &RunReport,
     diagnostics: &Diagnostics,
     naming: TestNaming,
@@ -177,12 +172,12 @@ fn cell_status(cell: &CellReport, report: &RunReport, diagnostics: &Diagnostics)
 
 /// A failure of a service leads with its finding. Any other result leads with its reason.
 fn description(cell: &CellReport, diagnostics: &Diagnostics) -> String {
-    let mut blocks = vec![wording::explanation(cell, &diagnostics.notes)];
+    let mut blocks = vec![wording::explanation(cell)];
     blocks.extend(service::description(diagnostics, cell));
     if cell.outcome == Outcome::Fail {
         blocks.reverse();
     }
-    let entries = acceptance::document(diagnostics.notes.get(&cell.id));
+    let entries = acceptance::document([&cell.notes]);
     if !entries.is_empty() {
         blocks.extend([acceptance::INSTRUCTION.to_owned(), entries.join("\n")]);
     }

@@ -18,11 +18,7 @@ use crate::verdict::{CellReport, RunReport, WorkerRun};
 
 const MAX_VALUE_CHARS: usize = 300;
 
-pub fn render(report: &RunReport) -> String {
-    render_with(report, &Diagnostics::from_report(report))
-}
-
-pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> String {
+pub fn render(report: &RunReport, diagnostics: &Diagnostics) -> String {
     let mut parts = vec![header(report, diagnostics)];
     if let Some(result) = &diagnostics.service {
         parts.extend(service::sections(result));
@@ -32,14 +28,14 @@ pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> Stri
         for (title, outcome) in
             [("Failures", Outcome::Fail), ("Inconclusive", Outcome::Inconclusive)]
         {
-            parts.extend(section(title, explanations(report, diagnostics, outcome)));
+            parts.extend(section(title, explanations(report, outcome)));
         }
         parts.extend(section("Risks and warnings", risks_and_warnings(report)));
     }
     parts.extend(section("Expected losses observed", expected_losses(report)));
     let known = cell_items(report, |one| one.known.iter().map(wording::known_deviation).collect());
     parts.extend(section("Known deviations", known));
-    parts.extend(section(acceptance::TITLE, accepting_entries(diagnostics)));
+    parts.extend(section(acceptance::TITLE, accepting_entries(report)));
     let expectations =
         cell_items(report, |one| one.expectations.iter().map(wording::expectation).collect());
     parts.extend(section("Version-specific expectations", expectations));
@@ -49,8 +45,8 @@ pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> Stri
         parts.extend(section("Metrics", metrics_table(report)));
     }
     parts.extend(section("Recovery after faults", recovery_times(diagnostics)));
-    parts.extend(section(upgrade_steps::TITLE, downtimes(diagnostics)));
-    let settings = server_config::lines(&diagnostics.notes, server_config::Detail::Full);
+    parts.extend(section(upgrade_steps::TITLE, downtimes(report)));
+    let settings = server_config::lines(report, server_config::Detail::Full);
     let whole = |line: &String| escape_markup(&text::escape_line_max(line, usize::MAX));
     let settings = settings.iter().map(|line| format!("- {}", whole(line)));
     parts.extend(section(server_config::TITLE, settings.collect()));
@@ -184,12 +180,12 @@ fn metrics_table(report: &RunReport) -> Vec<String> {
 }
 
 /// The full explanation of each cell with this outcome, as a code block.
-fn explanations(report: &RunReport, diagnostics: &Diagnostics, outcome: Outcome) -> Vec<String> {
+fn explanations(report: &RunReport, outcome: Outcome) -> Vec<String> {
     let mut blocks = Vec::new();
     let groups = wording::group_by_reason(report);
     for group in groups.iter().filter(|group| group[0].outcome == outcome) {
         let (title, explanation) = match group.as_slice() {
-            [cell] => (code_span(&cell.id), wording::explanation(cell, &diagnostics.notes)),
+            [cell] => (code_span(&cell.id), wording::explanation(cell)),
             cells => {
                 (format!("{} cells", cells.len()), wording::group_explanation(cells[0], cells))
             }
@@ -201,8 +197,8 @@ fn explanations(report: &RunReport, diagnostics: &Diagnostics, outcome: Outcome)
     blocks
 }
 
-fn accepting_entries(diagnostics: &Diagnostics) -> Vec<String> {
-    let entries = acceptance::document(diagnostics.notes.values());
+fn accepting_entries(report: &RunReport) -> Vec<String> {
+    let entries = acceptance::document(report.cells_by_id().into_iter().map(|cell| &cell.notes));
     if entries.is_empty() {
         return entries;
     }
@@ -270,9 +266,9 @@ fn recovery_times(diagnostics: &Diagnostics) -> Vec<String> {
     lines
 }
 
-fn downtimes(diagnostics: &Diagnostics) -> Vec<String> {
+fn downtimes(report: &RunReport) -> Vec<String> {
     let mut lines = Vec::new();
-    for (cell_id, steps) in upgrade_steps::by_cell(&diagnostics.notes) {
+    for (cell_id, steps) in upgrade_steps::by_cell(report) {
         lines.push(format!("- {}", code_span(cell_id)));
         lines.extend(steps.iter().map(|step| format!("  - {}", escape(step))));
     }
@@ -302,7 +298,7 @@ fn versions(report: &RunReport, diagnostics: &Diagnostics) -> Vec<String> {
             lines.insert(format!("- database: {}", escape(&wording::database_version(cell))));
         }
     }
-    let steps = diagnostics.notes.values().flat_map(|cell| &cell.upgrade_steps);
+    let steps = report.cells_by_id().into_iter().flat_map(|cell| &cell.notes.upgrade_steps);
     for step in steps.filter(|step| step.before != step.after) {
         let change = format!("{}: from {} to {}", step.fault, step.before, step.after);
         lines.insert(format!("- {}", escape(&change)));

@@ -8,7 +8,6 @@ use std::path::Path;
 
 use self::service::result::ServiceResult;
 use crate::verdict::RunReport;
-use crate::verdict::notes::{self, NotesByCell};
 use crate::verdict::series::TimeSeries;
 
 mod acceptance;
@@ -48,25 +47,10 @@ pub(crate) const JSON_FILE: &str = "report.json";
 pub(crate) const SUMMARY_FILE: &str = "summary.md";
 pub(crate) const HTML_FILE: &str = "index.html";
 
-/// What the evidence shows beyond a [`RunReport`].
-#[derive(Debug)]
-pub(crate) struct RunDetails {
-    pub notes: NotesByCell,
-    /// Set if every cell tests a service.
-    pub service: Option<ServiceResult>,
-}
-
-impl RunDetails {
-    /// For the functions that get no evidence.
-    fn from_report(report: &RunReport) -> Self {
-        Self { notes: notes::recover(report), service: None }
-    }
-}
-
 /// Diagnostics from the output directory. They are shown beside the verdicts and change none.
 #[derive(Debug, Default)]
-struct Diagnostics {
-    notes: NotesByCell,
+pub struct Diagnostics {
+    /// Set if every cell tests a service.
     service: Option<ServiceResult>,
     logs: html::Logs,
     series: BTreeMap<String, TimeSeries>,
@@ -75,9 +59,8 @@ struct Diagnostics {
 }
 
 impl Diagnostics {
-    /// For the functions that get no output directory.
-    fn from_report(report: &RunReport) -> Self {
-        Self { notes: notes::recover(report), ..Self::default() }
+    pub fn with_logs(logs: html::Logs) -> Self {
+        Self { logs, ..Self::default() }
     }
 }
 
@@ -85,10 +68,10 @@ type Renderer = fn(&RunReport, &Diagnostics, junit::TestNaming) -> io::Result<St
 
 /// The name and renderer of each report file. A new format needs one module and one line here.
 const FORMATS: [(&str, Renderer); 4] = [
-    (JUNIT_FILE, junit::render_with),
+    (JUNIT_FILE, junit::render),
     (JSON_FILE, |report, diagnostics, _| json::render(report, diagnostics.service.as_ref())),
-    (SUMMARY_FILE, |report, diagnostics, _| Ok(markdown::render_with(report, diagnostics))),
-    (HTML_FILE, |report, diagnostics, _| Ok(html::render_with(report, diagnostics))),
+    (SUMMARY_FILE, |report, diagnostics, _| Ok(markdown::render(report, diagnostics))),
+    (HTML_FILE, |report, diagnostics, _| Ok(html::render(report, diagnostics))),
 ];
 
 /// The names of the report files in the output directory.
@@ -96,27 +79,21 @@ pub(crate) fn file_names() -> impl Iterator<Item = &'static str> {
     FORMATS.iter().map(|(name, _)| *name)
 }
 
-/// Writes every report file atomically into `dir`, and creates `dir` if it is missing.
+/// Writes every report file atomically into `dir`, and creates `dir` if it is missing. `may_write`
+/// can refuse each file.
 ///
 /// # Errors
 /// Returns the first error, with the file's name in its message. The other files are still written.
-pub fn write_all(dir: &Path, report: &RunReport) -> io::Result<()> {
-    let details = RunDetails::from_report(report);
-    write_all_with(dir, report, &details, junit::TestNaming::Versioned, |_, _| Ok(()))
-}
-
-/// Like [`write_all`], with a choice of JUnit test names and a check before each file.
-pub(crate) fn write_all_with(
+pub fn write_all(
     dir: &Path,
     report: &RunReport,
-    details: &RunDetails,
+    service: Option<&ServiceResult>,
     naming: junit::TestNaming,
     may_write: fn(&Path, &str) -> io::Result<()>,
 ) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     let diagnostics = Diagnostics {
-        notes: details.notes.clone(),
-        service: details.service.clone(),
+        service: service.cloned(),
         logs: logs::tails(dir, report),
         series: long_runs::read_series(dir, report),
         services: service_details::read_all(dir, report),

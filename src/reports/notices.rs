@@ -6,7 +6,6 @@ use super::wording;
 use crate::checks::caveat::Caveat;
 use crate::checks::{Finding, FindingResult, format_count};
 use crate::names::Outcome;
-use crate::verdict::notes::NotesByCell;
 use crate::verdict::notices::Notice;
 use crate::verdict::{CellReport, RunReport};
 
@@ -54,11 +53,10 @@ pub(super) fn lines(report: &RunReport) -> Vec<String> {
 }
 
 /// The limits of the evidence behind the conclusive cells, such as an unproven effect source.
-pub(super) fn state_caveats(report: &RunReport, notes: &NotesByCell) -> BTreeSet<String> {
+pub(super) fn state_caveats(report: &RunReport) -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
     for cell in report.cells.iter().filter(|cell| wording::is_conclusive(cell)) {
-        let caveats = notes.get(&cell.id).into_iter().flat_map(|one| &one.caveats);
-        lines.extend(caveats.map(|caveat| match caveat {
+        lines.extend(cell.notes.caveats.iter().map(|caveat| match caveat {
             Caveat::UnrecoveredApi => format!("{}: {caveat}", cell.scenario),
             _ => caveat.to_string(),
         }));

@@ -6,7 +6,8 @@ use crate::checks::format_count;
 use crate::names::BrokerKind;
 use crate::names::identity::CellId;
 use crate::plan::server_config::{Reason, ServerConfig};
-use crate::verdict::notes::{NotesByCell, UsedConfig};
+use crate::verdict::RunReport;
+use crate::verdict::notes::UsedConfig;
 
 pub(super) const TITLE: &str = "Server configuration";
 /// The keys of each list in a terminal.
@@ -29,16 +30,16 @@ fn file_names(config: &ServerConfig) -> String {
     Vec::from_iter(config.files()).join(" and ")
 }
 
-pub(super) fn lines(notes: &NotesByCell, detail: Detail) -> Vec<String> {
+pub(super) fn lines(report: &RunReport, detail: Detail) -> Vec<String> {
     let max_keys = match detail {
         Detail::Brief => BRIEF_KEYS,
         Detail::Full => usize::MAX,
     };
     let mut by_file: BTreeMap<String, Vec<(&str, &UsedConfig)>> = BTreeMap::new();
-    for (id, cell) in notes {
-        for used in &cell.settings {
+    for cell in report.cells_by_id() {
+        for used in &cell.notes.settings {
             let uses = by_file.entry(file_names(&used.config)).or_default();
-            uses.push((CellId::parse(id).scenario, used));
+            uses.push((CellId::parse(&cell.id).scenario, used));
         }
     }
     let all = Vec::from_iter(by_file.values().flatten().map(|(_, used)| *used));

@@ -4,23 +4,24 @@ use super::wording::format_seconds;
 use crate::checks::format_count;
 use crate::checks::service_pause::{LongestWait, ServicePause};
 use crate::verdict::RunReport;
-use crate::verdict::notes::{NotesByCell, UpgradeStep};
+use crate::verdict::notes::UpgradeStep;
 
 pub(super) const TITLE: &str = "Downtime of each upgrade step";
 
 /// The ids of the cells that upgraded a cluster under traffic, each with one line for each step.
 /// A single server has one step for each fault, which the cell's metrics show.
-pub(super) fn by_cell(notes: &NotesByCell) -> Vec<(&str, Vec<String>)> {
+pub(super) fn by_cell(report: &RunReport) -> Vec<(&str, Vec<String>)> {
     let mut cells = Vec::new();
-    for (id, cell) in notes {
+    for cell in report.cells_by_id() {
         let lines: Vec<String> = cell
+            .notes
             .upgrade_steps
             .iter()
             .filter(|step| step.service.is_none())
             .filter_map(line)
             .collect();
         if !lines.is_empty() {
-            cells.push((id.as_str(), lines));
+            cells.push((cell.id.as_str(), lines));
         }
     }
     cells
@@ -36,15 +37,10 @@ fn line(step: &UpgradeStep) -> Option<String> {
 }
 
 /// One line for each step that a service went through, from the first scenario that has it.
-pub(super) fn of_service(report: &RunReport, notes: &NotesByCell) -> Vec<String> {
+pub(super) fn of_service(report: &RunReport) -> Vec<String> {
     let mut listed = Vec::new();
     let mut lines = Vec::new();
-    for step in report
-        .cells
-        .iter()
-        .filter_map(|cell| notes.get(&cell.id))
-        .flat_map(|one| &one.upgrade_steps)
-    {
+    for step in report.cells.iter().flat_map(|cell| &cell.notes.upgrade_steps) {
         let UpgradeStep { fault, node, before, after, .. } = step;
         let Some(ServicePause { wait, restarts }) = step.service else { continue };
         // A refused version has no step to measure.

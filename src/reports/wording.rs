@@ -11,7 +11,6 @@ use super::{control_kinds, long_runs, notices};
 use crate::checks::{Finding, FindingResult, source_label};
 use crate::names::identity::CellId;
 use crate::names::{Cause, Outcome};
-use crate::verdict::notes::{NearestFault, NotesByCell};
 use crate::verdict::{
     CellReport, Counts, Durations, ExpectationReport, FaultReport, KnownReport, KnownStatus,
     RunReport, SourcedCount,
@@ -367,16 +366,8 @@ pub(crate) fn group_explanation(first: &CellReport, cells: &[&CellReport]) -> St
     lines.join("\n")
 }
 
-/// Set for a failed chaos cell.
-pub(super) fn nearest_fault<'a>(
-    cell: &CellReport,
-    notes: &'a NotesByCell,
-) -> Option<&'a NearestFault> {
-    notes.get(&cell.id)?.nearest_fault.as_ref()
-}
-
 /// The full explanation of a cell that did not pass, in several lines.
-pub(super) fn explanation(cell: &CellReport, notes: &NotesByCell) -> String {
+pub(super) fn explanation(cell: &CellReport) -> String {
     let mut lines = opening_lines(cell);
     lines.extend(variable_values(cell).map(|values| format!("values: {values}")));
     if let Some(missing) = &cell.unsupported {
@@ -391,7 +382,7 @@ pub(super) fn explanation(cell: &CellReport, notes: &NotesByCell) -> String {
     }
     if !was_interrupted(cell) {
         let findings = problem_findings(cell).into_iter().flat_map(finding_lines);
-        if let Some(nearest) = nearest_fault(cell, notes) {
+        if let Some(nearest) = &cell.notes.nearest_fault {
             lines.push(format!("nearest fault: {}", receipt(&nearest.fault)));
             lines.extend(findings);
             lines.push(format!("all faults: {}", long_runs::count_faults(&cell.faults)));

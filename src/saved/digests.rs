@@ -13,7 +13,8 @@ use crate::evidence::hashing::sha256_of;
 use crate::names::Outcome;
 use crate::reports::conformance::Conformance;
 use crate::reports::json::{document, to_pretty_string};
-use crate::reports::{RunDetails, write_atomically};
+use crate::reports::service::result::ServiceResult;
+use crate::reports::write_atomically;
 use crate::verdict::RunReport;
 
 /// The key of the [`VerdictDigests`] in `run.json` and `merged.json`.
@@ -32,9 +33,9 @@ pub(crate) struct VerdictDigests {
 pub(crate) type ListedCells<'a> = BTreeSet<(&'a str, &'static str)>;
 
 impl VerdictDigests {
-    pub(crate) fn of(report: &RunReport, details: &RunDetails) -> Self {
+    pub(crate) fn of(report: &RunReport, service: Option<&ServiceResult>) -> Self {
         Self {
-            report_sha256: report_digest(json!(document(report, details.service.as_ref()))),
+            report_sha256: report_digest(json!(document(report, service))),
             outcomes_sha256: outcomes_digest(&cells_of_report(report)),
         }
     }
@@ -79,10 +80,10 @@ pub(crate) fn cells_of_conformance(results: &Conformance) -> ListedCells<'_> {
 impl SavedRun {
     /// Judges a run or merge that has just ended, and adds the digests to its record. The report
     /// gets the root hash that covers them.
-    pub(crate) fn seal(dir: &Path) -> Result<(Self, RunDetails), EvidenceError> {
+    pub(crate) fn seal(dir: &Path) -> Result<(Self, Option<ServiceResult>), EvidenceError> {
         let mut run = Self::judge(dir)?;
-        let details = run.details(dir);
-        let digests = VerdictDigests::of(&run.report, &details);
+        let service = run.service_result(dir);
+        let digests = VerdictDigests::of(&run.report, service.as_ref());
         let name = if is_merged(dir) { MERGED_FILE } else { RUN_FILE };
         let path = dir.join(name);
         let mut record: Value = read_json(&path)?;
@@ -96,7 +97,7 @@ impl SavedRun {
         } else {
             verify_hashes(dir)?.root_hash
         };
-        Ok((run, details))
+        Ok((run, service))
     }
 }
 

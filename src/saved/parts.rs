@@ -17,7 +17,6 @@ use crate::evidence::source::HistorySource;
 use crate::plan::Plan;
 use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
 use crate::reports::service::facts::ServiceFacts;
-use crate::verdict::notes::NotesByCell;
 use crate::verdict::{self, REVISION, RunEvidence, RunReport};
 
 pub(crate) const MERGED_FILE: &str = "merged.json";
@@ -67,7 +66,6 @@ pub(crate) struct RunPart {
     pub(crate) evidence: VerifiedEvidence,
     pub(crate) revision: u32,
     pub(crate) report: RunReport,
-    pub(crate) notes: NotesByCell,
     /// Absent unless a run of a service ended normally, in a release that saves them.
     pub(crate) facts: Option<ServiceFacts>,
     digests: Option<VerdictDigests>,
@@ -82,14 +80,13 @@ impl RunPart {
             vec![(PLAN_FILE.to_owned(), run.plan_sha256.clone()), name_and_hash(dir, RUN_FILE)?];
         hashes.extend(run.units.values().map(|unit| (unit.history.clone(), unit.sha256.clone())));
         let judged = RunEvidence { plan, run, source: HistorySource::Disk(files) };
-        let (report, notes) = verdict::judge_with_notes(judged, actual_hash);
+        let report = verdict::judge(judged, actual_hash);
         Ok(Self {
             dir: dir.to_owned(),
             name: root_hash(&hashes),
             evidence,
             revision,
             report,
-            notes,
             facts,
             digests,
         })

@@ -8,7 +8,6 @@ use super::known_issues::KnownIssues;
 use super::notes::{Caveat, CellNotes};
 use super::notices::UnitNotice;
 use super::pass_rate::Repetitions;
-use super::refusals::Refusals;
 use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
 use super::validity::EvidenceProblem;
 use super::{
@@ -52,7 +51,7 @@ impl Verdict {
     }
 
     /// Adds what a reader should know about the conditions of the run.
-    fn add_notes(&mut self, cell: &Cell, subject: &JudgedUnit<'_>) {
+    fn add_notes(&mut self, cell: &Cell, subject: &JudgedUnit<'_>, caveats: &[Caveat]) {
         if self.outcome == Outcome::Fail
             && let Some(nearest_fault) = &subject.details.nearest_fault
         {
@@ -65,6 +64,9 @@ impl Verdict {
         self.reason.push_str(&chaos::verdict_notes(subject.unit, &subject.faults, history));
         self.reason.push_str(&subject.details.unpublished);
         self.reason.push_str(state::forced_rebalance_note(history));
+        if self.outcome == Outcome::Pass {
+            self.reason.extend(caveats.iter().map(Caveat::to_clause));
+        }
     }
 }
 
@@ -80,17 +82,14 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
     let obstacle = obstacle.or_else(|| questions::obstacle(cell, units));
     let mut verdict =
         decide(cell, units, obstacle, &known, &details.marks).unwrap_or_else(Verdict::inconclusive);
+    let notes = CellNotes::of(cell, units, verdict.outcome);
     if let Some(subject) = subject
         && verdict.outcome != Outcome::Inconclusive
         && fault_free_failure.is_none()
     {
-        verdict.add_notes(cell, subject);
-        if verdict.outcome == Outcome::Pass {
-            let notes = CellNotes::of(cell, units, verdict.outcome);
-            verdict.reason.extend(notes.caveats.iter().map(Caveat::to_clause));
-        }
+        verdict.add_notes(cell, subject, &notes.caveats);
     }
-    verdict.reason += &Refusals::of(cell, units, verdict.outcome).to_clause();
+    verdict.reason += &notes.refusals.to_clause();
     let rate = known.as_ref().ok().and_then(|known| repetitions.report(&known.excused_checks()));
     let rate = rate.filter(|_| fault_free_failure.is_none());
     let subject_runs = cell.subject_ids().filter_map(|id| run.units.get(id));
@@ -136,6 +135,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         histories: history_refs(cell, fault_free_failure.map(|failed| &failed.unit.id), run),
         course: details.timeline,
         reproduce: rerun_command(cell, run),
+        notes,
     }
 }
 

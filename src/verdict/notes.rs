@@ -1,6 +1,6 @@
-//! The facts of a cell that its report has only as text in its reason.
+//! The facts of a cell that `report.json` has only as text.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 pub(crate) use super::chaos::NearestFault;
 use super::grounds::LocatedGround;
@@ -11,16 +11,11 @@ pub(crate) use super::receipts::swap::UpgradeStep;
 use super::refusals::Refusals;
 pub(crate) use super::server_config::UsedConfig;
 use super::unit::JudgedUnits;
-use super::{CellReport, FaultReport, RunReport};
-use crate::checks::caveat::CLAUSE_START;
 pub(crate) use crate::checks::caveat::Caveat;
 use crate::checks::state::questions::Question;
 use crate::checks::state::risks::policy::{AllowEntry, Consequence};
 use crate::names::Outcome;
 use crate::plan::Cell;
-
-/// By cell id.
-pub(crate) type NotesByCell = BTreeMap<String, CellNotes>;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct CellNotes {
@@ -69,27 +64,4 @@ impl CellNotes {
             ..Self::default()
         }
     }
-}
-
-/// For the functions that get only a report. This is the one place that reads
-/// notes back from sentences. The commands use those of [`super::judge_with_notes`].
-pub(crate) fn recover(report: &RunReport) -> NotesByCell {
-    let mut notes = NotesByCell::new();
-    for cell in &report.cells {
-        let of_controls = cell.controls.iter().filter_map(|control| control.finding.as_ref());
-        let findings = cell.findings.iter().chain(of_controls);
-        let texts = findings.flat_map(|finding| finding.observed.split(CLAUSE_START).skip(1));
-        let caveats = texts.map(|text| Caveat::Rendered(text.to_owned())).collect();
-        let nearest_fault = recover_nearest(cell);
-        notes.insert(cell.id.clone(), CellNotes { nearest_fault, caveats, ..CellNotes::default() });
-    }
-    notes
-}
-
-fn recover_nearest(cell: &CellReport) -> Option<NearestFault> {
-    let (clause, _) = cell.reason.split_once("; ")?;
-    let event = cell.course.told.first()?;
-    let is_named = |fault: &&FaultReport| clause.starts_with(&NearestFault::heading(event, fault));
-    let fault = cell.faults.iter().find(is_named)?.clone();
-    Some(NearestFault { fault, clause: clause.to_owned() })
 }

@@ -7,36 +7,23 @@ use rayon::prelude::*;
 
 use super::cell::{cell_report, fails_without_controls, truncate_event_lists};
 use super::crash_map::build_crash_map;
-use super::notes::{CellNotes, NotesByCell};
+use super::notes::CellNotes;
 use super::unit::{JudgedUnit, JudgedUnits};
 use super::{CellReport, REPORT_VERSION, RunInfo, RunRecord, RunReport, Summary, against};
-use crate::evidence::History;
 use crate::evidence::source::HistorySource;
 use crate::names::Outcome;
 use crate::plan::{Cell, Plan, Unit};
 
-/// By unit id, the history or the reason why it could not be read.
-type Histories = BTreeMap<String, Result<History, String>>;
-
 /// Everything that the verdicts of a run depend on.
 #[derive(Clone, Copy)]
-pub(crate) struct RunEvidence<'a> {
-    pub(crate) plan: &'a Plan,
-    pub(crate) run: &'a RunRecord,
-    pub(crate) source: HistorySource<'a>,
+pub struct RunEvidence<'a> {
+    pub plan: &'a Plan,
+    pub run: &'a RunRecord,
+    pub source: HistorySource<'a>,
 }
 
-/// Gives every cell of the plan its outcome. A unit without an entry in `histories` never ran.
-pub fn judge(plan: &Plan, run: &RunRecord, histories: &Histories, root_hash: &str) -> RunReport {
-    let evidence = RunEvidence { plan, run, source: HistorySource::Memory(histories) };
-    let (report, _) = judge_with_notes(evidence, root_hash);
-    report
-}
-
-pub(crate) fn judge_with_notes(
-    evidence: RunEvidence<'_>,
-    root_hash: &str,
-) -> (RunReport, NotesByCell) {
+/// Gives every cell of the plan its outcome. A unit without a history never ran.
+pub fn judge(evidence: RunEvidence<'_>, root_hash: &str) -> RunReport {
     let RunEvidence { plan, run, source } = evidence;
     let units = judge_units(evidence, |_| true);
     let trials = plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect();
@@ -50,19 +37,17 @@ pub(crate) fn judge_with_notes(
             truncate_event_lists(cell);
         }
     }
-    let mut notes = NotesByCell::new();
-    for (cell, report) in planned.iter().zip(&cells) {
+    for (cell, report) in planned.iter().zip(&mut cells) {
         let comparison = old_versions.get(&cell.id).cloned().unwrap_or_default();
-        let cell_notes = CellNotes {
+        report.notes = CellNotes {
             ground: super::grounds::of_cell(cell, report, &units),
             old_version: comparison.text,
             only_new: comparison.only_new,
             acceptances: super::known_issues::acceptances(cell, report, run),
             ..CellNotes::of(cell, &units, report.outcome)
         };
-        notes.insert(cell.id.clone(), cell_notes);
     }
-    let report = RunReport {
+    RunReport {
         version: REPORT_VERSION,
         run: RunInfo {
             id: run.id.clone(),
@@ -85,8 +70,7 @@ pub(crate) fn judge_with_notes(
         summary: summarize(&planned, &cells),
         crash_map: build_crash_map(&planned, &cells, &units),
         cells,
-    };
-    (report, notes)
+    }
 }
 
 /// Judges small units in parallel, and large ones one at a time to bound memory.
@@ -105,12 +89,7 @@ pub(super) fn judge_units<'a>(
 
 /// Whether a cell has already failed while other units still run. That needs only the histories of
 /// its subject and its baseline.
-pub fn cell_has_failed(plan: &Plan, cell: &Cell, run: &RunRecord, histories: &Histories) -> bool {
-    let evidence = RunEvidence { plan, run, source: HistorySource::Memory(histories) };
-    cell_has_failed_from(evidence, cell)
-}
-
-pub(crate) fn cell_has_failed_from(evidence: RunEvidence<'_>, cell: &Cell) -> bool {
+pub fn cell_has_failed(evidence: RunEvidence<'_>, cell: &Cell) -> bool {
     !failed_cells(evidence, std::slice::from_ref(cell)).is_empty()
 }
 
@@ -196,6 +175,13 @@ pub(crate) fn summarize(planned: &[Cell], cells: &[CellReport]) -> Summary {
 }
 
 impl RunReport {
+    /// The cells in the order of their ids, in which reports list their notes.
+    pub(crate) fn cells_by_id(&self) -> Vec<&CellReport> {
+        let by_id: BTreeMap<&String, &CellReport> =
+            self.cells.iter().map(|cell| (&cell.id, cell)).collect();
+        by_id.into_values().collect()
+    }
+
     /// The run's exit code: 1 if a cell failed, else 3 if a cell is inconclusive or none is
     /// supported, else 0. The caller handles an interruption (130).
     pub fn exit_code(&self) -> u8 {

@@ -13,8 +13,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use ackproof::internals::{
-    Document, Style, json_document, render_console, render_json, render_junit, render_markdown,
-    write_reports,
+    Diagnostics, Document, Style, TestNaming, json_document, render_console, render_json,
+    render_junit, render_markdown, write_reports,
 };
 use ackproof::{Outcome, RunReport, Summary};
 use quick_xml::events::Event;
@@ -45,17 +45,25 @@ fn assert_golden_report(name: &str, text: &str) {
     assert_golden(fixtures_dir().join("golden").join(format!("{name}.txt")), text);
 }
 
+fn junit_text(report: &RunReport) -> String {
+    render_junit(report, &Diagnostics::default(), TestNaming::Versioned).unwrap()
+}
+
+fn markdown_text(report: &RunReport) -> String {
+    render_markdown(report, &Diagnostics::default())
+}
+
 fn console_text(report: &RunReport) -> String {
-    render_console(report, Path::new("out"), Style::Plain)
+    render_console(report, None, Path::new("out"), Style::Plain, false)
 }
 
 #[test]
 fn every_sample_matches_its_golden_files() {
     for name in SAMPLES {
         let report = sample(name);
-        assert_golden_report(&format!("{name}.junit"), &render_junit(&report).unwrap());
+        assert_golden_report(&format!("{name}.junit"), &junit_text(&report));
         assert_golden_report(&format!("{name}.report"), &render_json(&report, None).unwrap());
-        assert_golden_report(&format!("{name}.summary"), &render_markdown(&report));
+        assert_golden_report(&format!("{name}.summary"), &markdown_text(&report));
         assert_golden_report(&format!("{name}.console"), &console_text(&report));
     }
 }
@@ -91,7 +99,7 @@ fn junit_statuses(xml: &str) -> Vec<Vec<String>> {
 
 #[test]
 fn each_outcome_maps_to_a_junit_status() {
-    let statuses = |name: &str| junit_statuses(&render_junit(&sample(name)).unwrap());
+    let statuses = |name: &str| junit_statuses(&junit_text(&sample(name)));
     assert_eq!(statuses("pass-with-hazard"), [[""; 0]; 2]);
     assert_eq!(statuses("known"), [["skipped"]]);
     assert_eq!(statuses("strict-and-partial"), [["failure"]]);
@@ -106,24 +114,24 @@ fn empty_run_does_not_pass() {
     let mut report = sample("known");
     report.cells.clear();
     report.summary = Summary::default();
-    assert_eq!(junit_statuses(&render_junit(&report).unwrap()), [["error"]]);
-    assert!(render_markdown(&report).starts_with("# ackproof: no conclusive results\n"));
+    assert_eq!(junit_statuses(&junit_text(&report)), [["error"]]);
+    assert!(markdown_text(&report).starts_with("# ackproof: no conclusive results\n"));
     let text = console_text(&report);
     assert!(text.contains("no conclusive results; cells: 0\n"), "{text}");
 }
 
 #[test]
 fn undecided_cell_shows_no_metrics() {
-    let xml = render_junit(&sample("unsupported")).unwrap();
+    let xml = junit_text(&sample("unsupported"));
     assert!(xml.contains("name=\"lost\" value=\"not decided\""), "{xml}");
-    assert!(render_markdown(&sample("unsupported")).contains("| - / - | - | - | - | - |"));
+    assert!(markdown_text(&sample("unsupported")).contains("| - / - | - | - | - | - |"));
 }
 
 #[test]
 fn known_issue_is_described_but_not_reported_as_a_failure() {
     let report = sample("known");
-    let xml = render_junit(&report).unwrap();
-    let summary = render_markdown(&report);
+    let xml = junit_text(&report);
+    let summary = markdown_text(&report);
     let console = console_text(&report);
     for text in [&xml, &summary, &console] {
         for detail in ["1234", "2030-12-31", "4.2.4", "starts again after an unload"] {
@@ -141,7 +149,7 @@ fn known_issue_is_described_but_not_reported_as_a_failure() {
 
 #[test]
 fn junit_error_has_the_cause_as_its_type() {
-    let xml = render_junit(&sample("inconclusive-each-cause")).unwrap();
+    let xml = junit_text(&sample("inconclusive-each-cause"));
     for cell in sample("inconclusive-each-cause").cells {
         let attribute = format!("type=\"{}\"", cell.cause.unwrap());
         assert!(xml.contains(&attribute), "{attribute} is missing");
@@ -156,7 +164,7 @@ fn is_xml_char(c: char) -> bool {
 #[test]
 fn every_junit_report_is_strict_xml() {
     for name in SAMPLES {
-        let xml = render_junit(&sample(name)).unwrap();
+        let xml = junit_text(&sample(name));
         assert!(xml.chars().all(is_xml_char), "{name}");
         assert!(!junit_statuses(&xml).is_empty(), "{name}");
     }
@@ -182,7 +190,7 @@ fn junit_with_every_code_point() -> String {
             cell
         })
         .collect();
-    render_junit(&report).unwrap()
+    junit_text(&report)
 }
 
 #[test]
@@ -197,7 +205,7 @@ fn megabytes_of_worker_output_are_truncated() {
     report.cells[0].reason = huge.clone();
     report.cells[0].findings[1].observed = huge.clone();
     report.cells[0].reproduce = huge;
-    let texts = [render_junit(&report).unwrap(), render_markdown(&report), console_text(&report)];
+    let texts = [junit_text(&report), markdown_text(&report), console_text(&report)];
     for text in texts {
         assert!(text.len() < 200_000, "{} bytes", text.len());
         assert!(text.contains("more characters)"));
@@ -209,7 +217,7 @@ fn megabytes_of_worker_output_are_truncated() {
 #[test]
 fn control_characters_do_not_reach_the_terminal() {
     let report = sample("hostile-strings");
-    let text = render_console(&report, Path::new("o\u{1b}[2Jut"), Style::Plain);
+    let text = render_console(&report, None, Path::new("o\u{1b}[2Jut"), Style::Plain, false);
     let control_character = text.chars().find(|c| c.is_control() && *c != '\n');
     assert_eq!(control_character, None, "{text:?}");
     assert!(!text.contains('\u{202e}'));
@@ -219,7 +227,7 @@ fn control_characters_do_not_reach_the_terminal() {
 #[test]
 fn only_escape_sequences_are_the_outcome_colours() {
     let report = sample("hostile-strings");
-    let text = render_console(&report, Path::new("out"), Style::Coloured);
+    let text = render_console(&report, None, Path::new("out"), Style::Coloured, false);
     let codes: Vec<_> = text.split('\u{1b}').skip(1).map(|rest| &rest[..4]).collect();
     assert!(!codes.is_empty());
     let is_red_or_reset = |code: &str| code.starts_with("[31m") || code.starts_with("[0m");
@@ -240,7 +248,7 @@ fn without_code(markdown: &str) -> String {
 
 #[test]
 fn external_text_cannot_inject_markdown() {
-    let text = render_markdown(&sample("hostile-strings"));
+    let text = markdown_text(&sample("hostile-strings"));
     for tag in ["<script", "<img", "<b>"] {
         assert!(!without_code(&text).contains(tag), "{tag} in {text}");
     }
@@ -425,10 +433,10 @@ fn file_names(dir: &Path) -> Vec<String> {
 fn output_directory_contains_only_the_reports() {
     let dir = tempfile::tempdir().unwrap();
     let out = dir.path().join("a/b");
-    write_reports(&out, &sample("known")).unwrap();
+    write_reports(&out, &sample("known"), None, TestNaming::Versioned, |_, _| Ok(())).unwrap();
     assert_eq!(file_names(&out), ["index.html", "junit.xml", "report.json", "summary.md"]);
     let first = fs::read(out.join("report.json")).unwrap();
-    write_reports(&out, &sample("known")).unwrap();
+    write_reports(&out, &sample("known"), None, TestNaming::Versioned, |_, _| Ok(())).unwrap();
     assert_eq!(fs::read(out.join("report.json")).unwrap(), first);
 }
 
@@ -437,7 +445,9 @@ fn unwritable_report_does_not_prevent_the_others() {
     let dir = tempfile::tempdir().unwrap();
     // A directory in the file's place makes the rename fail, even for root.
     fs::create_dir_all(dir.path().join("junit.xml/in-the-way")).unwrap();
-    let error = write_reports(dir.path(), &sample("known")).unwrap_err();
+    let error =
+        write_reports(dir.path(), &sample("known"), None, TestNaming::Versioned, |_, _| Ok(()))
+            .unwrap_err();
     assert!(error.to_string().starts_with("cannot write junit.xml: "), "{error}");
     assert_eq!(file_names(dir.path()), ["index.html", "junit.xml", "report.json", "summary.md"]);
     assert!(dir.path().join("junit.xml").is_dir());

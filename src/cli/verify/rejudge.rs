@@ -7,8 +7,8 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::fields;
-use crate::reports::RunDetails;
 use crate::reports::json::{Document, document};
+use crate::reports::service::result::ServiceResult;
 use crate::saved::combine;
 use crate::saved::digests::{VerdictDigests, report_digest};
 use crate::saved::parts::{SavedRun, is_merged};
@@ -41,7 +41,7 @@ const SERVICE_RESULT_KEYS: [&str; 5] = ["cell", "outcome", "symptom", "risk", "i
 /// A saved run, judged with the current rules.
 pub(crate) struct RejudgedRun {
     pub(crate) run: SavedRun,
-    pub(crate) details: RunDetails,
+    pub(crate) service: Option<ServiceResult>,
     is_merged: bool,
 }
 
@@ -68,7 +68,7 @@ impl Differences {
 impl RejudgedRun {
     /// `dir` is the directory from which the run was loaded.
     pub(crate) fn new(run: SavedRun, dir: &Path) -> Self {
-        Self { details: run.details(dir), run, is_merged: is_merged(dir) }
+        Self { service: run.service_result(dir), run, is_merged: is_merged(dir) }
     }
 
     pub(crate) fn is_older_revision(&self) -> bool {
@@ -85,7 +85,7 @@ impl RejudgedRun {
         problems.extend(self.run.damaged_cells());
         if let Some(recorded) = &self.run.digests
             && !self.is_older_revision()
-            && *recorded != VerdictDigests::of(&self.run.report, &self.details)
+            && *recorded != VerdictDigests::of(&self.run.report, self.service.as_ref())
         {
             problems.push("the evidence does not give the verdicts that the run recorded".into());
         }
@@ -93,7 +93,7 @@ impl RejudgedRun {
     }
 
     pub(super) fn check_report(&self, stored: &Document) -> Differences {
-        let current = document(&self.run.report, self.details.service.as_ref());
+        let current = document(&self.run.report, self.service.as_ref());
         let (stored_json, current_json) = (json!(stored), json!(current));
         let edits = fields::differences(&stored_json, &current_json);
         if edits.is_empty() || !self.is_older_revision() {
@@ -243,7 +243,7 @@ pub(super) mod tests {
         let stored: Document = serde_json::from_str(&read("report.json")).unwrap();
         rejudged.run.digests = Some(VerdictDigests {
             report_sha256: report_digest(json!(stored)),
-            ..VerdictDigests::of(&rejudged.run.report, &rejudged.details)
+            ..VerdictDigests::of(&rejudged.run.report, rejudged.service.as_ref())
         });
         (rejudged, read(file))
     }

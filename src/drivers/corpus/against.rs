@@ -4,11 +4,12 @@ use std::path::Path;
 
 use super::{RECORDINGS, Recording};
 use crate::checks::FindingResult;
+use crate::evidence::source::HistorySource;
 use crate::names::Outcome;
 use crate::plan::Cell;
 use crate::plan::trial::Trial;
 use crate::saved::Evidence;
-use crate::verdict::{CellReport, judge};
+use crate::verdict::{CellReport, RunEvidence, judge};
 
 /// The report of the scenario `new`, if the old version has fared as in the scenario `old`.
 fn compare(recording: &str, [old, new]: [&str; 2], compares_findings: bool) -> CellReport {
@@ -23,7 +24,8 @@ fn compare(recording: &str, [old, new]: [&str; 2], compares_findings: bool) -> C
         cell
     });
     plan.cells = Vec::from(cells);
-    judge(&plan, &run, &histories, &root_hash).cells.remove(0)
+    let source = HistorySource::Memory(&histories);
+    judge(RunEvidence { plan: &plan, run: &run, source }, &root_hash).cells.remove(0)
 }
 
 #[test]

@@ -10,7 +10,7 @@ use crate::evidence::History;
 use crate::evidence::source::HistorySource;
 use crate::names::Outcome::{self, Fail, Inconclusive, Pass};
 use crate::plan::Cell;
-use crate::verdict::{RunEvidence, judge_with_notes};
+use crate::verdict::{RunEvidence, judge};
 
 /// A recording, a scenario, its outcome without `allow`, and the entries that it needs.
 pub(super) const CASES: [(&str, &str, Outcome, &[&str]); 14] = [
@@ -62,8 +62,8 @@ impl Recording {
         let recorded = &self.evidence;
         let source = HistorySource::Memory(&recorded.histories);
         let evidence = RunEvidence { plan: &recorded.plan, run: &recorded.run, source };
-        let (report, notes) = judge_with_notes(evidence, &recorded.root_hash);
-        let weighed = notes[&self.cell().id].allow_entries.iter();
+        let report = judge(evidence, &recorded.root_hash);
+        let weighed = report.cells[0].notes.allow_entries.iter();
         let needed = weighed.filter(|(_, consequence)| *consequence != Consequence::Reported);
         (report.cells[0].outcome, needed.map(|(entry, _)| entry.to_string()).collect())
     }

@@ -133,12 +133,12 @@ impl State {
                 self.waiting_cells.entry(id).or_default().push(cell.id.clone());
             }
             let evidence = RunEvidence { plan: &self.plan, run, source };
-            if !verdict::cell_has_failed_from(evidence, cell) {
+            if !verdict::cell_has_failed(evidence, cell) {
                 continue;
             }
             let serial_ids = serial_runs::awaited_ids(&self.plan, cell, source);
             // A serial run may have withdrawn the failure in the meantime.
-            if serial_ids.is_empty() && verdict::cell_has_failed_from(evidence, cell) {
+            if serial_ids.is_empty() && verdict::cell_has_failed(evidence, cell) {
                 self.failed_cell = Some(cell.id.clone());
                 return;
             }

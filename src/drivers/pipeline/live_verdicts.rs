@@ -208,7 +208,7 @@ impl LiveVerdicts {
             }
             return CellStatus::Decided(report.outcome, None);
         }
-        if is_main_unit && !is_large && verdict::cell_has_failed_from(evidence, cell) {
+        if is_main_unit && !is_large && verdict::cell_has_failed(evidence, cell) {
             return match status_after_failure(evidence, cell) {
                 CellStatus::Decided(outcome, _) if outcome != Outcome::Fail => CellStatus::Pending,
                 status => status,

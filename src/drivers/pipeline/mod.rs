@@ -51,9 +51,9 @@ use crate::env::ports::PortAllocator;
 use crate::env::run_lock::RunLock;
 use crate::env::settings::ServerSettings;
 use crate::plan::{Plan, Unit};
-use crate::reports::RunDetails;
 use crate::reports::service::evidence::tests_only_services;
 use crate::reports::service::facts::ServiceFacts;
+use crate::reports::service::result::ServiceResult;
 use crate::run::ProgressSender;
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::{
@@ -85,7 +85,7 @@ pub(crate) struct Pipeline<'a> {
 /// A run whose reports are written.
 pub(crate) struct FinishedRun {
     pub(crate) report: RunReport,
-    pub(crate) details: RunDetails,
+    pub(crate) service: Option<ServiceResult>,
     pub(crate) dir: PathBuf,
 }
 
@@ -374,7 +374,8 @@ fn describe_user_data(plan: &Plan) {
 
 /// Judges only the evidence on disk, so that `ackproof judge` later gives the same verdicts.
 fn judge_and_report(out: &Path) -> Result<FinishedRun, RunError> {
-    let (run, details) = SavedRun::seal(out).map_err(RunError::Judge)?;
-    output_dir::write_reports(out, &run.report, &details).map_err(RunError::WriteReports)?;
-    Ok(FinishedRun { report: run.report, details, dir: out.to_owned() })
+    let (run, service) = SavedRun::seal(out).map_err(RunError::Judge)?;
+    output_dir::write_reports(out, &run.report, service.as_ref())
+        .map_err(RunError::WriteReports)?;
+    Ok(FinishedRun { report: run.report, service, dir: out.to_owned() })
 }

@@ -18,7 +18,8 @@ use crate::evidence::source::HistoryFiles;
 use crate::plan::Plan;
 use crate::reports::command_result::CommandResult;
 use crate::reports::service::facts::ServiceFacts;
-use crate::reports::{self, JUNIT_FILE, RunDetails};
+use crate::reports::service::result::ServiceResult;
+use crate::reports::{self, JUNIT_FILE};
 use crate::saved::parts::is_merged;
 use crate::saved::{
     EvidenceError, PLAN_FILE, REVISION_KEY, RUN_FILE, SERVICE_KEY, UNFINISHED_KEY, evidence_error,
@@ -81,10 +82,10 @@ fn write_json(dir: &Path, name: &str, value: &impl Serialize) -> Result<String, 
 pub(crate) fn write_reports(
     dir: &Path,
     report: &RunReport,
-    details: &RunDetails,
+    service: Option<&ServiceResult>,
 ) -> io::Result<()> {
     let names = parse_junit_names(std::env::var(JUNIT_NAMES).ok()).map_err(io::Error::other)?;
-    reports::write_all_with(dir, report, details, names, output_files::check_writable)
+    reports::write_all(dir, report, service, names, output_files::check_writable)
 }
 
 /// Sets the earlier run aside, and writes reports that say that the new one is unfinished. From

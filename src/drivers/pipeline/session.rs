@@ -239,8 +239,8 @@ impl FinishedCell {
         }
         let record = RunRecord { command, plan_sha256, ..self.record.clone() };
         output_dir::write_record(dir, &record, None, true).map_err(io::Error::other)?;
-        let (run, details) = saved::parts::SavedRun::seal(dir).map_err(io::Error::other)?;
-        output_dir::write_reports(dir, &run.report, &details)
+        let (run, service) = saved::parts::SavedRun::seal(dir).map_err(io::Error::other)?;
+        output_dir::write_reports(dir, &run.report, service.as_ref())
     }
 }
 

@@ -52,7 +52,7 @@ impl Exploration {
 /// Saves what became of each combination beside the suite, if the run got as far as its matrix.
 pub(super) fn save_matrix(dir: &Path, run: &FinishedRun) {
     let file = dir.join(MATRIX_FILE);
-    if let Some(result) = &run.details.service
+    if let Some(result) = &run.service
         && !result.matrix.is_empty()
         && let Err(error) = std::fs::write(&file, result.matrix_table())
     {

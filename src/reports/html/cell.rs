@@ -24,7 +24,7 @@ pub(super) const MAX_RECEIPTS: usize = 200;
 /// The section of a failed or inconclusive cell starts expanded.
 pub(super) fn full_section(index: usize, cell: &CellReport, diagnostics: &Diagnostics) -> Markup {
     let findings = wording::problem_findings(cell);
-    let nearest = wording::nearest_fault(cell, &diagnostics.notes);
+    let nearest = cell.notes.nearest_fault.as_ref();
     let service = diagnostics.services.get(&cell.id);
     html! {
         details.cell open[wording::is_problem(cell)] {
@@ -52,7 +52,7 @@ pub(super) fn full_section(index: usize, cell: &CellReport, diagnostics: &Diagno
                 (controls(cell))
                 (metrics(cell))
                 (values_and_deviations(cell))
-                (accepting_entries(cell, diagnostics))
+                (accepting_entries(cell))
                 (versions(cell, service))
                 (log_tails(diagnostics.logs.get(&cell.id), |path| path))
                 (evidence(cell))
@@ -325,8 +325,8 @@ pub(super) fn values_and_deviations(cell: &CellReport) -> Markup {
     }
 }
 
-fn accepting_entries(cell: &CellReport, diagnostics: &Diagnostics) -> Markup {
-    let lines = acceptance::document(diagnostics.notes.get(&cell.id));
+fn accepting_entries(cell: &CellReport) -> Markup {
+    let lines = acceptance::document([&cell.notes]);
     html! {
         @if !lines.is_empty() {
             p { (acceptance::INSTRUCTION) }

@@ -41,11 +41,7 @@ pub type Logs = BTreeMap<String, Vec<LogTail>>;
 /// A cell with its index in the report. The HTML id of its section is `c` and that index.
 type IndexedCell<'a> = (usize, &'a CellReport);
 
-pub fn render(report: &RunReport, logs: &Logs) -> String {
-    render_with(report, &Diagnostics { logs: logs.clone(), ..Diagnostics::from_report(report) })
-}
-
-pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> String {
+pub fn render(report: &RunReport, diagnostics: &Diagnostics) -> String {
     if let Some(result) = &diagnostics.service {
         return service::render(report, result, diagnostics);
     }
@@ -56,7 +52,7 @@ pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> Stri
     let body = html! {
         (page_header(report, service.as_deref(), headline))
         main {
-            (problem_list(&cells, diagnostics))
+            (problem_list(&cells))
             (risks_and_warnings(report))
             (crash_points(report))
             (grid::render(report, diagnostics))
@@ -221,7 +217,7 @@ fn badge(outcome: Outcome, count: &str) -> Markup {
 }
 
 /// The failed and inconclusive cells, with one sentence each.
-fn problem_list(cells: &[IndexedCell<'_>], diagnostics: &Diagnostics) -> Markup {
+fn problem_list(cells: &[IndexedCell<'_>]) -> Markup {
     let problems: Vec<_> = cells.iter().filter(|(_, cell)| wording::is_problem(cell)).collect();
     html! {
         @if !problems.is_empty() {
@@ -233,7 +229,7 @@ fn problem_list(cells: &[IndexedCell<'_>], diagnostics: &Diagnostics) -> Markup 
                             (badge(cell.outcome, "")) " "
                             a href={ "#c" (index) } { (escape_line(&cell.id)) }
                             p { (escape_line(&cell.title)) ": " b { (problem_summary(cell)) } }
-                            @if let Some(fault) = wording::nearest_fault(cell, &diagnostics.notes) {
+                            @if let Some(fault) = &cell.notes.nearest_fault {
                                 p { (escape_line(&fault.to_string())) }
                             }
                         }

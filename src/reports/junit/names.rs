@@ -8,7 +8,7 @@ use crate::names::identity::{CellId, TargetPin};
 use crate::verdict::CellReport;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum TestNaming {
+pub enum TestNaming {
     /// The cell id.
     Versioned,
     /// The cell id without versions.
@@ -124,7 +124,7 @@ mod tests {
     fn a_renamed_test_case_keeps_its_cell_id_as_a_property() {
         let names: TestNaming = "stable".parse().expect("a valid value");
         let xml =
-            junit::render_with(&report(&["4.3.1"]), &Default::default(), names).expect("valid XML");
+            junit::render(&report(&["4.3.1"]), &Default::default(), names).expect("valid XML");
         assert!(xml.contains(r#"<testcase name="a/b@kafka+rdkafka" "#), "{xml}");
         assert!(xml.contains(r#"name="id" value="a/b@kafka-4.3.1+rdkafka-0.39.0""#), "{xml}");
     }

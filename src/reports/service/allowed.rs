@@ -10,7 +10,7 @@ use crate::checks::state::risks::policy::{AllowEntry, Consequence};
 impl ServiceRun<'_> {
     /// The entries that the observed risks with such a consequence have used, or lack.
     fn entries_with(&self, is_wanted: impl Fn(Consequence) -> bool) -> BTreeSet<&AllowEntry> {
-        let weighed = self.notes.values().flat_map(|notes| &notes.allow_entries);
+        let weighed = self.notes().flat_map(|notes| &notes.allow_entries);
         weighed.filter(|(_, consequence)| is_wanted(*consequence)).map(|(entry, _)| entry).collect()
     }
 

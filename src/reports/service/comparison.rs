@@ -64,7 +64,7 @@ impl ServiceRun<'_> {
     pub(super) fn comparison(&self) -> Option<Comparison> {
         let with_outcome = |outcome| self.scenarios_of(&self.cells_with(outcome));
         let only_new = |cell: &CellReport| {
-            let defects = self.notes.get(&cell.id)?.only_new.as_ref()?;
+            let defects = cell.notes.only_new.as_ref()?;
             Some(format!("{defects} ({})", self.scenario(cell).full_name))
         };
         (!self.facts.against.is_empty()).then(|| Comparison {

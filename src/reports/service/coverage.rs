@@ -22,7 +22,7 @@ impl ServiceRun<'_> {
                 warnings.push(group.evidence());
             }
         }
-        warnings.extend(notices::state_caveats(self.report, self.notes));
+        warnings.extend(notices::state_caveats(self.report));
         warnings.extend(notices::unchecked_events(&Vec::from_iter(&self.report.cells)));
         warnings
     }

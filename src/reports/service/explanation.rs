@@ -12,7 +12,7 @@ use crate::names::identity::TRY_PROPERTY;
 use crate::reports::wording;
 use crate::verdict::CellReport;
 use crate::verdict::grounds::Ground;
-use crate::verdict::notes::{CellNotes, NotesByCell};
+use crate::verdict::notes::CellNotes;
 use crate::verdict::setup_failure::SetupFailure;
 
 const UNJUDGED: &str = "the result cannot be judged";
@@ -36,14 +36,14 @@ pub(crate) struct Explanation {
     pub next_step: String,
 }
 
-fn notes_of<'a>(cell: &CellReport, notes: &'a NotesByCell) -> Option<&'a CellNotes> {
-    notes.get(&cell.id).filter(|_| cell.property == TRY_PROPERTY)
+fn notes_of(cell: &CellReport) -> Option<&CellNotes> {
+    (cell.property == TRY_PROPERTY).then_some(&cell.notes)
 }
 
 /// For an inconclusive cell.
-pub(super) fn explain(cell: &CellReport, notes: &NotesByCell) -> Explanation {
+pub(super) fn explain(cell: &CellReport) -> Explanation {
     let usual_step = wording::next_step_for_cell(cell).unwrap_or_default();
-    let located = notes_of(cell, notes).and_then(|notes| notes.ground.as_ref());
+    let located = notes_of(cell).and_then(|notes| notes.ground.as_ref());
     let is_fault_free = located.is_some_and(|located| located.is_fault_free);
     let ground = located.map(|located| &located.ground);
     let cause = if let Some(Ground::Other(cause, _)) = ground { Some(*cause) } else { cell.cause };
@@ -75,7 +75,7 @@ pub(super) fn explain(cell: &CellReport, notes: &NotesByCell) -> Explanation {
         }
         _ => ("ackproof could not complete the test", RUN_ALONE),
     };
-    let reason = brief_reason(cell, notes).unwrap_or_else(|| cell.reason.clone());
+    let reason = brief_reason(cell).unwrap_or_else(|| cell.reason.clone());
     Explanation { headline, reason, next_step: next_step.to_owned() }
 }
 
@@ -112,8 +112,8 @@ fn step_for_incomparable(reason: &Incomparable) -> &'static str {
     }
 }
 
-pub(super) fn brief_reason(cell: &CellReport, notes: &NotesByCell) -> Option<String> {
-    let notes = notes_of(cell, notes)?;
+pub(super) fn brief_reason(cell: &CellReport) -> Option<String> {
+    let notes = notes_of(cell)?;
     let reason = match &notes.ground.as_ref()?.ground {
         _ if SetupFailure::of(cell) == Some(SetupFailure::TransactionDenied) => {
             String::from("the scenario publishes in transactions, which the cluster's ACLs deny")

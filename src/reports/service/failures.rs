@@ -14,7 +14,6 @@ use crate::checks::state::expectations::describe_violation;
 use crate::checks::{FindingResult, format_ids};
 use crate::names::Outcome;
 use crate::names::setting_names::SettingNames;
-use crate::reports::wording;
 use crate::verdict::command::shell_quote;
 use crate::verdict::diagnosis::{
     Diagnosis, Symptom, changed_tables, dead_letter_table, group, ignore_selectors,
@@ -114,11 +113,11 @@ impl ServiceRun<'_> {
         let (kind, result, diff) = failed.result();
         Failure {
             scenario: self.scenario(cell),
-            nearest_fault: wording::nearest_fault(cell, self.notes).map(ToString::to_string),
+            nearest_fault: cell.notes.nearest_fault.as_ref().map(ToString::to_string),
             result,
             diff,
             kind,
-            brief_result: brief_reason(cell, self.notes).filter(|_| kind == ResultKind::Reason),
+            brief_result: brief_reason(cell).filter(|_| kind == ResultKind::Reason),
             stall: stall.clone(),
             rerun: self.rerun(cell),
         }

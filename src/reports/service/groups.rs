@@ -22,7 +22,7 @@ impl ServiceRun<'_> {
         for group in group_by_reason(&cells) {
             let [first, others @ ..] = group.as_slice() else { continue };
             let can_rerun = !self.injected_no_fault() && !wording::was_interrupted(first);
-            let mut explanation = explain(first, self.notes);
+            let mut explanation = explain(first);
             let evidence = self.scenarios.iter().filter(|one| one.cell.id == first.id);
             explanation
                 .reason

@@ -41,18 +41,23 @@ use super::{server_config, upgrade_steps, wording};
 use crate::names::Outcome;
 use crate::names::identity::ScenarioId;
 use crate::verdict::command::{shell_line, shell_quote, without_selection_options};
-use crate::verdict::notes::NotesByCell;
+use crate::verdict::notes::CellNotes;
 use crate::verdict::{CellReport, RunReport};
 
 /// A judged run in which every cell tests a service.
 pub(crate) struct ServiceRun<'a> {
     pub report: &'a RunReport,
-    pub notes: &'a NotesByCell,
     pub facts: &'a ServiceFacts,
     /// In the order of the report's cells.
     pub scenarios: &'a [ScenarioEvidence<'a>],
     pub footprint: Option<String>,
     pub changes: Changes,
+}
+
+impl ServiceRun<'_> {
+    fn notes(&self) -> impl Iterator<Item = &CellNotes> {
+        self.report.cells_by_id().into_iter().map(|cell| &cell.notes)
+    }
 }
 
 impl ServiceResult {
@@ -68,8 +73,8 @@ impl ServiceResult {
             footprint: run.footprint.clone(),
             comparison: run.comparison(),
             rulings: run.rulings(),
-            upgrade_steps: upgrade_steps::of_service(run.report, run.notes),
-            server_config: server_config::lines(run.notes, server_config::Detail::Brief),
+            upgrade_steps: upgrade_steps::of_service(run.report),
+            server_config: server_config::lines(run.report, server_config::Detail::Brief),
             warnings: run.warnings(),
             not_tested: run.not_tested(),
             suite: run.facts.suite.clone(),

@@ -18,15 +18,14 @@ const SUITE_KEYS: [&str; 3] = ["allow_extra", "dead_letter_tables", "settle_s"];
 impl ServiceRun<'_> {
     /// Whether a cell lacks a verdict because of a question.
     pub(super) fn awaits_answer(&self, cell: &CellReport) -> bool {
-        cell.cause == Some(Cause::NothingExamined)
-            && self.notes.get(&cell.id).is_some_and(|notes| !notes.questions.is_empty())
+        cell.cause == Some(Cause::NothingExamined) && !cell.notes.questions.is_empty()
     }
 
     pub(super) fn question_group(&self) -> Option<InconclusiveGroup> {
         let asking = self.scenarios.iter().filter(|one| self.awaits_answer(one.cell));
         let cells = Vec::from_iter(asking.clone().map(|one| one.cell));
         let (first, others) = cells.split_first()?;
-        let questions = BTreeSet::from_iter(self.notes.values().flat_map(|notes| &notes.questions));
+        let questions = BTreeSet::from_iter(self.notes().flat_map(|notes| &notes.questions));
         // A scenario may ignore more than the user does.
         let checks = asking.filter_map(|one| one.unit?.state_check());
         let check = checks.min_by_key(|check| check.ignore.len()).cloned().unwrap_or_default();

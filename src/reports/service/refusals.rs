@@ -17,7 +17,7 @@ const BROKER_WORDS: [&str; 3] = ["BOOTSTRAP", "BROKER", "KAFKA"];
 
 impl ServiceRun<'_> {
     pub(super) fn refusal_obstacle(&self, cell: &CellReport) -> Option<Obstacle> {
-        self.notes.get(&cell.id)?.refusals.obstacle
+        cell.notes.refusals.obstacle
     }
 
     pub(super) fn refusal_group(&self) -> Option<InconclusiveGroup> {
@@ -34,7 +34,7 @@ impl ServiceRun<'_> {
         let headline = match self.refusal_obstacle(first)? {
             Obstacle::MissingEffect => "an effect may go to an address outside the run",
             Obstacle::UnusableService => {
-                let consequence = explain(first, self.notes);
+                let consequence = explain(first);
                 lines.push(format!("after that, {}: {}", consequence.headline, consequence.reason));
                 "the service may need an address outside the run"
             }
@@ -81,7 +81,7 @@ impl ServiceRun<'_> {
     }
 
     fn refused_addresses(&self) -> Vec<RefusedAddress> {
-        distinct(self.notes.values().flat_map(|notes| &notes.refusals.addresses))
+        distinct(self.notes().flat_map(|notes| &notes.refusals.addresses))
     }
 }
 

@@ -18,51 +18,51 @@ use crate::reports::timeline::EventTimeline;
 use crate::verdict::diagnosis::{CauseKind, Symptom};
 
 #[derive(Debug, Clone, Default, Serialize)]
-pub(crate) struct ServiceResult {
+pub struct ServiceResult {
     /// One for each bug.
-    pub findings: Vec<ServiceFinding>,
+    pub(crate) findings: Vec<ServiceFinding>,
     /// Without the allowed ones.
-    pub risks: Vec<ObservedRisk>,
+    pub(crate) risks: Vec<ObservedRisk>,
     /// The entries of `allow` that the run has needed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub allowed: Vec<AllowEntry>,
+    pub(crate) allowed: Vec<AllowEntry>,
     /// Without the scenarios that a finding explains.
-    pub inconclusive: Vec<InconclusiveGroup>,
-    pub skipped: Vec<SkippedGroup>,
+    pub(crate) inconclusive: Vec<InconclusiveGroup>,
+    pub(crate) skipped: Vec<SkippedGroup>,
     /// In the order of the report's cells.
-    pub scenarios: Vec<Scenario>,
+    pub(crate) scenarios: Vec<Scenario>,
     /// Scenarios such as a duplicate or a chaos seed target no interaction, and are not in it.
-    pub matrix: Vec<MatrixEntry>,
-    pub discovered: Discovered,
+    pub(crate) matrix: Vec<MatrixEntry>,
+    pub(crate) discovered: Discovered,
     /// What one event does in a serial run.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub footprint: Option<String>,
+    pub(crate) footprint: Option<String>,
     /// Set under `try --against`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub comparison: Option<Comparison>,
+    pub(crate) comparison: Option<Comparison>,
     /// The tables and columns that were not compared.
     #[serde(serialize_with = "serialize_names")]
-    pub ignored_columns: BTreeMap<String, IgnoreReason>,
+    pub(crate) ignored_columns: BTreeMap<String, IgnoreReason>,
     /// The columns that were compared with a tolerance.
-    pub timed_columns: BTreeSet<String>,
+    pub(crate) timed_columns: BTreeSet<String>,
     /// The differences that a rule has excused, or has kept from failing.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub rulings: Vec<RuledDifferences>,
+    pub(crate) rulings: Vec<RuledDifferences>,
     /// Under `try --upgrade`, how the service fared in each step.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub upgrade_steps: Vec<String>,
+    pub(crate) upgrade_steps: Vec<String>,
     /// What became of `--server-config`, in brief.
     #[serde(skip)]
-    pub server_config: Vec<String>,
-    pub warnings: Vec<String>,
-    pub not_tested: Vec<String>,
+    pub(crate) server_config: Vec<String>,
+    pub(crate) warnings: Vec<String>,
+    pub(crate) not_tested: Vec<String>,
     /// The suite file that `try` or `chaos` saved.
-    pub suite: Option<String>,
+    pub(crate) suite: Option<String>,
     /// The environment variables that the saved suite needs.
-    pub suite_variables: Vec<String>,
+    pub(crate) suite_variables: Vec<String>,
     /// By cell id, for each scenario with a problem or a risk. They include log lines.
     #[serde(skip)]
-    pub timelines: BTreeMap<String, EventTimeline>,
+    pub(crate) timelines: BTreeMap<String, EventTimeline>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize)]

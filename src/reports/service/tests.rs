@@ -57,7 +57,6 @@ struct Run {
     report: RunReport,
     changes: BTreeMap<String, StateChanges>,
     facts: ServiceFacts,
-    notes: NotesByCell,
     has_dlq: bool,
     violated_queries: Vec<QueryResult>,
 }
@@ -90,8 +89,7 @@ impl Run {
         let suite = Some(String::from("try/try.yaml"));
         let facts = ServiceFacts { suite, exploration: Some(explored), ..ServiceFacts::default() };
         report.run.root_hash = String::from("abc");
-        let notes = NotesByCell::new();
-        Self { report, changes, facts, notes, has_dlq: false, violated_queries: Vec::new() }
+        Self { report, changes, facts, has_dlq: false, violated_queries: Vec::new() }
     }
 
     fn cell(&mut self, name: &str) -> &mut CellReport {
@@ -145,16 +143,9 @@ impl Run {
     }
 
     fn result(&self, scenarios: &[ScenarioEvidence<'_>]) -> ServiceResult {
-        let Self { report, notes, facts, .. } = self;
+        let Self { report, facts, .. } = self;
         let changes = Default::default();
-        ServiceResult::new(&ServiceRun {
-            report,
-            notes,
-            facts,
-            scenarios,
-            footprint: None,
-            changes,
-        })
+        ServiceResult::new(&ServiceRun { report, facts, scenarios, footprint: None, changes })
     }
 
     fn render(&mut self) -> String {

@@ -6,8 +6,8 @@ use std::fs;
 use std::path::Path;
 
 use ackproof::internals::{
-    CallOutcome, Event, FaultStage, ReadKind, ServerKind, SettleStep, TopicRole, judge_histories,
-    read_evidence, sha256_of,
+    CallOutcome, Event, FaultStage, HistorySource, ReadKind, RunEvidence, ServerKind, SettleStep,
+    TopicRole, judge_histories, read_evidence, sha256_of,
 };
 use ackproof::{Cause, CellReport, Outcome, judge};
 use serde_json::{Value, json};
@@ -39,7 +39,14 @@ fn judge_whole_and_sliced(fixture: RunFixture, slices: u32) -> [CellReport; 2] {
     write_evidence(fixture, dir.path());
     compress(dir.path(), slices);
     let loaded = read_evidence(dir.path()).unwrap();
-    let whole = judge_histories(&loaded.plan, &loaded.run, &loaded.histories, &loaded.root_hash);
+    let whole = judge_histories(
+        RunEvidence {
+            plan: &loaded.plan,
+            run: &loaded.run,
+            source: HistorySource::Memory(&loaded.histories),
+        },
+        &loaded.root_hash,
+    );
     let sliced = judge(dir.path()).unwrap();
     [whole, sliced].map(|mut report| report.cells.remove(0))
 }

@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use ackproof::internals::{
-    LogTail, Logs, Timeline, TimelineEntry, TimelineEntryKind, log_tails, render_html,
+    Diagnostics, LogTail, Timeline, TimelineEntry, TimelineEntryKind, log_tails, render_html,
 };
 use ackproof::{Cause, RunReport};
 
-use super::{SAMPLES, assert_golden_report, sample};
+use super::{SAMPLES, assert_golden_report, markdown_text, sample};
 
 /// The page without its style and script, with one element per line.
 fn page_body(report: &RunReport) -> String {
-    let page = render_html(report, &Logs::new());
+    let page = render_html(report, &Diagnostics::default());
     let (_, rest) = page.split_once("<body>").unwrap();
     let (body, _) = rest.split_once("<script>").unwrap();
     body.replace("><", ">\n<")
@@ -31,7 +31,7 @@ fn every_internal_link_has_exactly_one_target() {
     let mut reports: Vec<_> = SAMPLES.iter().map(|name| sample(name)).collect();
     reports.push(large_report());
     for report in reports {
-        let page = render_html(&report, &Logs::new());
+        let page = render_html(&report, &Diagnostics::default());
         let attribute_values = |prefix: &str| -> Vec<String> {
             let occurrences = page.split(prefix).skip(1);
             occurrences.map(|rest| rest.split('"').next().unwrap().to_owned()).collect()
@@ -78,7 +78,7 @@ fn two_hundred_cells_with_ten_thousand_events_stay_below_five_megabytes() {
     // The largest number of logs that the page shows.
     let log = LogTail { path: "logs/unit/consumer-1.stderr".into(), text: "x".repeat(2000) };
     let logs = report.cells.iter().take(20).map(|cell| (cell.id.clone(), vec![log.clone(); 6]));
-    let page = render_html(&report, &logs.collect());
+    let page = render_html(&report, &Diagnostics::with_logs(logs.collect()));
     println!("{} bytes", page.len());
     assert!(page.len() < 5_000_000, "{} bytes", page.len());
 }
@@ -114,10 +114,10 @@ fn many_seeds_with_hundreds_of_faults_stay_readable() {
         cell.faults = vec![cell.faults[0].clone(); 500];
         cell.faults[499].landed = false;
     }
-    let page = render_html(&report, &Logs::new());
+    let page = render_html(&report, &Diagnostics::default());
     assert!(page.len() < 5_000_000, "{} bytes", page.len());
     assert!(page.contains("id=\"c199\"") && page.contains("499 of 500 confirmed"));
-    let summary = ackproof::internals::render_markdown(&report);
+    let summary = markdown_text(&report);
     assert_eq!(summary.matches("    fault: ").count(), 200 * 16);
     assert_eq!(summary.matches("injection NOT confirmed").count(), 200);
 }

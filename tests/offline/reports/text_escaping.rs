@@ -3,12 +3,10 @@
 //! with harmless text.
 
 use ackproof::RunReport;
-use ackproof::internals::{
-    LogTail, Logs, json_document, render_html, render_json, render_junit, render_markdown,
-};
+use ackproof::internals::{Diagnostics, LogTail, Logs, json_document, render_html, render_json};
 use serde_json::Value;
 
-use super::{console_text, is_xml_char, sample, without_code};
+use super::{console_text, is_xml_char, junit_text, markdown_text, sample, without_code};
 
 /// No payload has `@` before `~` or `#`, because those characters separate the parts of a cell id.
 const BASE_PAYLOADS: [&str; 25] = [
@@ -114,9 +112,9 @@ impl RenderedReports {
             LogTail { path: format!("§{log_text}"), text: format!("§{log_text}\n§{log_text}") };
         let logs: Logs = [(report.cells[0].id.clone(), vec![log])].into();
         Self {
-            html: render_html(report, &logs),
-            junit: render_junit(report).unwrap(),
-            markdown: render_markdown(report),
+            html: render_html(report, &Diagnostics::with_logs(logs)),
+            junit: junit_text(report),
+            markdown: markdown_text(report),
             console: console_text(report),
             json: render_json(report, None).unwrap(),
         }

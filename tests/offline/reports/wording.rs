@@ -2,25 +2,24 @@
 //! advice. Order and layout are left to the golden files.
 
 use ackproof::internals::{
-    ControlReport, Defect, EvidenceSource, Logs, SourcedCount, render_html, render_junit,
-    render_markdown,
+    ControlReport, Defect, Diagnostics, EvidenceSource, SourcedCount, render_html,
 };
 use ackproof::{Cause, CellReport, Outcome, RunReport};
 
-use super::{console_text, sample};
+use super::{console_text, junit_text, markdown_text, sample};
 
 /// The console and Markdown reports, each with its name.
 fn text_formats(report: &RunReport) -> [(&'static str, String); 2] {
-    [("console", console_text(report)), ("summary", render_markdown(report))]
+    [("console", console_text(report)), ("summary", markdown_text(report))]
 }
 
 /// The console, Markdown, HTML and JUnit reports.
 fn every_format(report: &RunReport) -> [String; 4] {
     [
         console_text(report),
-        render_markdown(report),
-        render_html(report, &Logs::new()),
-        render_junit(report).unwrap(),
+        markdown_text(report),
+        render_html(report, &Diagnostics::default()),
+        junit_text(report),
     ]
 }
 
@@ -66,13 +65,15 @@ fn inconclusive_cells_with_the_same_reason_are_grouped() {
     let reason = String::from("no image for kafka 4.3.1: nobody has it");
     report.cells.clear();
     for number in 1..=3 {
-        let id = format!("a/cell-{number}@kafka");
-        let mut cell = CellReport { id, reason: reason.clone(), ..template.clone() };
+        let mut cell = template.clone();
+        cell.id = format!("a/cell-{number}@kafka");
+        cell.reason.clone_from(&reason);
         // Nothing was published, because the servers never started.
         cell.counts.unknown = Some(SourcedCount { value: 8, grade: EvidenceSource::Claimed });
         report.cells.push(cell);
     }
-    report.cells.insert(1, CellReport { reason: String::from("another one"), ..template });
+    report.cells.insert(1, template);
+    report.cells[1].reason = String::from("another one");
     report.summary.cells = 4;
     report.summary.inconclusive = 4;
     for (name, text) in text_formats(&report) {
@@ -101,8 +102,8 @@ fn cancelled_cell_shows_no_results() {
     for (cause, is_shown) in [(Cause::Environment, true), (Cause::Cancelled, false)] {
         make_inconclusive(&mut report.cells[0], cause);
         let console = console_text(&report);
-        let summary = render_markdown(&report);
-        let xml = render_junit(&report).unwrap();
+        let summary = markdown_text(&report);
+        let xml = junit_text(&report);
         for text in [&console, &summary, &xml] {
             assert_eq!(text.contains("failed (items checked"), is_shown, "{cause}: {text}");
             assert_eq!(text.contains("fault: "), is_shown, "{cause}: {text}");
@@ -115,7 +116,7 @@ fn cancelled_cell_shows_no_results() {
 #[test]
 fn each_control_is_listed_with_its_cell() {
     let report = sample("pass-with-hazard");
-    let text = render_markdown(&report);
+    let text = markdown_text(&report);
     let after_heading = text.split("## Negative controls").nth(1).unwrap();
     let section = after_heading.split("## ").next().unwrap();
     for cell in report.cells.iter().filter(|cell| !cell.controls.is_empty()) {

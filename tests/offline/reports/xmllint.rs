@@ -3,9 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use ackproof::internals::render_junit;
-
-use super::{SAMPLES, junit, junit_with_every_code_point, sample};
+use super::{SAMPLES, junit_text, junit_with_every_code_point, sample};
 
 fn xmllint(xml: &str) -> Result<(), String> {
     let dir = tempfile::tempdir().unwrap();
@@ -24,7 +22,7 @@ fn libxml2_accepts_every_junit_report() {
     assert!(xmllint("<a>\u{1}</a>").is_err());
     assert!(xmllint("<a>]]></a>").is_err());
     for name in SAMPLES {
-        let xml = render_junit(&sample(name)).unwrap();
+        let xml = junit_text(&sample(name));
         xmllint(&xml).unwrap_or_else(|error| panic!("{name}: {error}"));
     }
     xmllint(&junit_with_every_code_point()).unwrap();

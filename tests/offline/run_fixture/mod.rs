@@ -10,10 +10,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use ackproof::internals::{
     AfterKill, AttestedComponent, AttestedVersion, Bound, BrokerKind, Cell, CheckSpec, ClientPin,
     ContainerState, ControlRef, Defect, Event, EventRef, EventSet, EvidenceSource, Exit, Failpoint,
-    FailpointTrigger, FaultSpec, HISTORY_VERSION, History, Host, KillSpec, LeaseKind, Level,
-    Limits, PLAN_VERSION, Pin, PinSubject, ProbeTiming, ReadKind, Role, RunRecord, Scope,
-    ServerKey, ServerKind, SettleStep, TopicRole, Topology, Unit, UnitKind, UnitRun, Workload,
-    judge_histories,
+    FailpointTrigger, FaultSpec, HISTORY_VERSION, History, HistorySource, Host, KillSpec,
+    LeaseKind, Level, Limits, PLAN_VERSION, Pin, PinSubject, ProbeTiming, ReadKind, Role,
+    RunEvidence, RunRecord, Scope, ServerKey, ServerKind, SettleStep, TopicRole, Topology, Unit,
+    UnitKind, UnitRun, Workload, judge_histories,
 };
 use ackproof::{CellReport, Plan, RunReport};
 
@@ -80,7 +80,14 @@ impl RunFixture {
     }
 
     pub fn report(&self) -> RunReport {
-        judge_histories(&self.plan, &self.run, &self.sealed_histories(), "root")
+        judge_histories(
+            RunEvidence {
+                plan: &self.plan,
+                run: &self.run,
+                source: HistorySource::Memory(&self.sealed_histories()),
+            },
+            "root",
+        )
     }
 
     pub fn cell_report(&self) -> CellReport {

@@ -1,8 +1,8 @@
 //! Tests the details in a cell's report, and whether a cell has failed while units still run.
 
 use ackproof::internals::{
-    AttestedComponent, Bound, ComputedWait, Event, EventSet, KnownIssue, PinSubject, ServerKind,
-    cell_has_failed,
+    AttestedComponent, Bound, ComputedWait, Event, EventSet, HistorySource, KnownIssue, PinSubject,
+    RunEvidence, ServerKind, cell_has_failed,
 };
 use ackproof::{Cause, Outcome};
 
@@ -14,7 +14,9 @@ use crate::run_fixture::*;
 fn has_failed(fixture: &RunFixture, finished_units: &[&str]) -> bool {
     let mut histories = fixture.sealed_histories();
     histories.retain(|unit, _| finished_units.contains(&unit.as_str()));
-    cell_has_failed(&fixture.plan, &fixture.plan.cells[0], &fixture.run, &histories)
+    let source = HistorySource::Memory(&histories);
+    let evidence = RunEvidence { plan: &fixture.plan, run: &fixture.run, source };
+    cell_has_failed(evidence, &fixture.plan.cells[0])
 }
 
 #[test]

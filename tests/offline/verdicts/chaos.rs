@@ -88,7 +88,7 @@ fn failure_leads_with_the_confirmed_fault_nearest_to_its_event() {
         let report = judge(committed_us);
         let reason = &report.cells[0].reason;
         assert!(reason.starts_with(&format!("nearest fault to e-0001: {expected}")), "{reason}");
-        let text = render_console(&report, Path::new("out"), Style::Plain);
+        let text = render_console(&report, None, Path::new("out"), Style::Plain, false);
         assert_eq!(text.matches("injection confirmed").count(), 1, "{text}");
     }
 }

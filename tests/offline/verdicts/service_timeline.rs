@@ -3,7 +3,7 @@
 use std::fs;
 
 use ackproof::internals::{
-    Event, Exit, FaultStage, Role, SettleStep, TimelineEntryKind, write_reports,
+    Event, Exit, FaultStage, Role, SettleStep, TestNaming, TimelineEntryKind, write_reports,
 };
 use serde_json::{Value, json};
 
@@ -173,7 +173,8 @@ fn the_page_is_titled_with_the_service_and_has_its_last_log_lines() {
     fs::create_dir_all(&logs).unwrap();
     fs::write(logs.join("consumer-2.stdout"), "charged <b>\n").unwrap();
     fs::write(dir.path().join("plan.json"), serde_json::to_string(&fixture.plan).unwrap()).unwrap();
-    write_reports(dir.path(), &fixture.report()).unwrap();
+    write_reports(dir.path(), &fixture.report(), None, TestNaming::Versioned, |_, _| Ok(()))
+        .unwrap();
     let page = fs::read_to_string(dir.path().join("index.html")).unwrap();
     for expected in [
         "<title>ackproof: python '&lt;billing&gt;.py': ",

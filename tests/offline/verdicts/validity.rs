@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use ackproof::internals::{
     AfterKill, AttestedComponent, CRASH_EXIT_CODE, CallOutcome, ContainerState, Event, Exit,
-    FATAL_EXIT_CODE, FaultSpec, Operation, Pin, PinSubject, ReadKind, Role, ServerKind, SettleStep,
-    judge_histories,
+    FATAL_EXIT_CODE, FaultSpec, HistorySource, Operation, Pin, PinSubject, ReadKind, Role,
+    RunEvidence, ServerKind, SettleStep, judge_histories,
 };
 use ackproof::{Cause, Outcome};
 
@@ -356,7 +356,14 @@ fn history_must_be_complete_and_belong_to_its_unit() {
     let fixture = RunFixture::new();
     let sealed = fixture.unit_histories[SUBJECT].clone().and(Event::Sealed { records: 0 });
     let histories = BTreeMap::from([(SUBJECT.to_owned(), Ok(sealed.and(health(1)).build()))]);
-    let report = judge_histories(&fixture.plan, &fixture.run, &histories, "");
+    let report = judge_histories(
+        RunEvidence {
+            plan: &fixture.plan,
+            run: &fixture.run,
+            source: HistorySource::Memory(&histories),
+        },
+        "",
+    );
     assert!(report.cells[0].reason.contains("not sealed"), "{}", report.cells[0].reason);
 }
 

@@ -5,6 +5,7 @@
 use serde_json::json;
 
 use super::*;
+use crate::evidence::source::HistorySource;
 use crate::names::BrokerKind;
 use crate::plan::conformance::tests::{plan, request};
 use crate::plan::external::{BrokerSettings, restrict};
@@ -27,7 +28,8 @@ fn passing_report(plan: &Plan) -> RunReport {
         "servers": [], "plan_sha256": "", "units": {},
     }))
     .unwrap();
-    let mut report = verdict::judge(plan, &run, &BTreeMap::new(), "");
+    let source = HistorySource::Memory(&BTreeMap::new());
+    let mut report = verdict::judge(verdict::RunEvidence { plan, run: &run, source }, "");
     for cell in report.cells.iter_mut().filter(|cell| cell.unsupported.is_none()) {
         cell.outcome = Outcome::Pass;
     }

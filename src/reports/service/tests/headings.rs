@@ -18,8 +18,7 @@ fn a_backlog_is_counted_and_is_no_loss() {
 
     (cell.outcome, cell.cause) = (Outcome::Inconclusive, Some(Cause::BaselineFailed));
     let ground = Ground::FailedCheck(cell.findings[0].clone());
-    let notes = run.notes.entry(String::from("replay")).or_default();
-    notes.ground = Some(LocatedGround { ground, is_fault_free: true });
+    cell.notes.ground = Some(LocatedGround { ground, is_fault_free: true });
     let text = run.prose();
     assert!(text.starts_with("INCONCLUSIVE: the service does not work even without"), "{text}");
     assert!(text.contains("Reason: 1 event not acknowledged Next: correct the service"), "{text}");
@@ -70,8 +69,7 @@ fn a_denied_transaction_names_the_acl_instead_of_the_log() {
         (cell.outcome, cell.cause) = (Outcome::Inconclusive, Some(Cause::Environment));
         cell.reason = format!("a fatal error: {error}; its stderr ends with: nothing");
         let ground = Ground::Other(Cause::Environment, cell.reason.clone());
-        let notes = run.notes.entry(String::from("replay")).or_default();
-        notes.ground = Some(LocatedGround { ground, is_fault_free: false });
+        cell.notes.ground = Some(LocatedGround { ground, is_fault_free: false });
         let text = run.prose();
         assert_eq!(text.contains("ACLs deny Next: grant Write on"), is_denied, "{text}");
         assert_ne!(text.contains("stderr"), is_denied, "{text}");

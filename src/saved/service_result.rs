@@ -1,4 +1,4 @@
-//! Collects what the reports of a saved run show beyond its verdicts, from all of its parts.
+//! Builds the result of a tested service from all parts of a saved run.
 
 use std::path::Path;
 
@@ -8,35 +8,29 @@ use super::combine::effective_results;
 use super::parts::{RunPart, SavedRun};
 use crate::evidence::source::HistorySource;
 use crate::evidence::store::is_large;
-use crate::reports::RunDetails;
 use crate::reports::service::ServiceRun;
 use crate::reports::service::comparison::read_changes;
 use crate::reports::service::evidence::{ScenarioEvidence, read_footprint, tests_only_services};
 use crate::reports::service::facts::ServiceFacts;
 use crate::reports::service::result::ServiceResult;
 use crate::verdict::CellReport;
-use crate::verdict::notes::NotesByCell;
 
 /// A cell of the run, and the part in which it got its result.
 type LocatedCell<'a> = (&'a CellReport, &'a RunPart);
 
 impl SavedRun {
-    /// `dir` is the directory from which the run was loaded.
-    pub(crate) fn details(&self, dir: &Path) -> RunDetails {
+    /// `None` unless every cell tests a service. `dir` is the directory of the run.
+    pub(crate) fn service_result(&self, dir: &Path) -> Option<ServiceResult> {
         let sources = effective_results(&self.parts);
         let mut cells: Vec<LocatedCell<'_>> = Vec::new();
-        let mut notes = NotesByCell::new();
         for cell in &self.report.cells {
             let Some((index, _)) = sources.get(cell.id.as_str()) else { continue };
-            let part = &self.parts[*index];
-            notes.extend(part.notes.get(&cell.id).map(|found| (cell.id.clone(), found.clone())));
-            cells.push((cell, part));
+            cells.push((cell, &self.parts[*index]));
         }
         let is_service = tests_only_services(self.parts.iter().map(|part| &part.evidence.plan));
-        let service = is_service.then(|| {
+        is_service.then(|| {
             ServiceResult::new(&ServiceRun {
                 report: &self.report,
-                notes: &notes,
                 facts: &ServiceFacts::merge(
                     self.parts.iter().filter_map(|part| part.facts.as_ref()),
                 ),
@@ -53,8 +47,7 @@ impl SavedRun {
                     )
                 }),
             })
-        });
-        RunDetails { notes, service }
+        })
     }
 
     /// Reads small histories in parallel, and large ones one at a time to bound memory.
