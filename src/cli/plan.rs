@@ -53,7 +53,7 @@ pub fn table(plan: &Plan) -> String {
 
 fn write_server_configs(plan: &Plan, text: &mut String) {
     let configs = plan.units.iter().flat_map(|unit| unit.server.configs());
-    for headline in BTreeSet::from_iter(configs.map(|(_, config)| server_config::headline(&config)))
+    for headline in BTreeSet::from_iter(configs.map(|(_, config)| server_config::headline(config)))
     {
         let _ = writeln!(text, "{}", escape_line(&headline));
     }

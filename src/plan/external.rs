@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Cell, LeaseKind, Plan, ServerKey, Unit};
+use super::server_key::CLUSTER_FILE_ENTRY;
+use super::{Cell, LeaseKind, Plan, Unit};
 use crate::names::BrokerKind;
 use crate::spec::FaultSpec;
 use crate::spec::cut::{NetworkFault, ServerRole};
@@ -17,9 +18,6 @@ use crate::spec::restart::Takedown;
 use crate::spec::script::Script;
 use crate::suite::manifest::MissingCapability;
 
-/// The entry of `ServerKey::settings` that holds the path of the cluster file. It is not a valid
-/// setting name, so older releases reject the plan instead of starting a container.
-const CLUSTER_FILE_KEY: &str = "ackproof:cluster";
 /// `ServerRun::source` of an existing cluster.
 pub(crate) const EXTERNAL_SOURCE: &str = "external";
 /// The capability that a cell lacks if it cannot run on an existing cluster.
@@ -52,18 +50,15 @@ impl BrokerSettings {
     }
 }
 
-/// The cluster file of a server that the runner does not start.
-pub(crate) fn cluster_file_of(key: &ServerKey) -> Option<&str> {
-    key.settings.get(CLUSTER_FILE_KEY).map(String::as_str)
-}
-
 /// Rejects a suite that sets the reserved entry, which would bypass [`restrict`].
 pub(crate) fn reject_reserved_setting(plan: &Plan) -> Result<(), String> {
     let topologies = plan.units.iter().map(|unit| &unit.topology);
     let mut all_settings =
         topologies.flat_map(|topology| topology.server.values().chain([&topology.database]));
-    if all_settings.any(|settings| settings.contains_key(CLUSTER_FILE_KEY)) {
-        return Err(format!("the server setting `{CLUSTER_FILE_KEY}` is reserved; use --cluster"));
+    if all_settings.any(|settings| settings.contains_key(CLUSTER_FILE_ENTRY)) {
+        return Err(format!(
+            "the server setting `{CLUSTER_FILE_ENTRY}` is reserved; use --cluster"
+        ));
     }
     Ok(())
 }
@@ -79,7 +74,8 @@ pub(crate) fn restrict(
     let mut unmet_by_unit = BTreeMap::new();
     let mut factors_by_unit = BTreeMap::new();
     for unit in &mut plan.units {
-        unit.server.use_default_images();
+        unit.server.images.clear();
+        unit.server.configs.clear();
         if let Some(factor) = required_timer_factor(unit, settings)
             && timers::scale(unit, factor)
         {
@@ -92,7 +88,7 @@ pub(crate) fn restrict(
         if let Some(need) = unmet_need(unit, settings) {
             unmet_by_unit.insert(unit.id.clone(), need);
         }
-        unit.server.settings.insert(CLUSTER_FILE_KEY.to_owned(), cluster_file.to_owned());
+        unit.server.cluster_file = Some(cluster_file.to_owned());
     }
     plan.cells.retain(|cell| cell.broker == broker);
     for cell in &mut plan.cells {

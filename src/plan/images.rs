@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use super::server_config::is_config_setting;
 use super::unit::UnitTarget;
 use super::{Plan, Request, ServerKey};
 use crate::names::{BrokerKind, ServerKind};
@@ -15,53 +14,13 @@ use crate::suite::problem::{Problem, ProblemDetails};
 use crate::suite::rule::Rule;
 use crate::suite::server_pin::{self, IMAGE_HELP};
 
-/// `ServerKey` and `plan.json` have no field for an image, so it is stored in
-/// `settings` as JSON, under this prefix followed by the pin. Such a key is not a valid setting
-/// name, so older releases fail instead of testing the upstream image. Only this file knows that.
-const KEY_PREFIX: &str = "ackproof:image:";
-
-fn is_image_setting(setting: &str) -> bool {
-    setting.starts_with(KEY_PREFIX)
-}
-
-impl ServerKey {
-    /// The settings that the scenario gives the server itself.
-    pub(crate) fn native_settings(&self) -> BTreeMap<String, String> {
-        let mut settings = self.settings.clone();
-        settings.retain(|name, _| !is_image_setting(name) && !is_config_setting(name));
-        settings
-    }
-
-    pub(crate) fn clear_native_settings(&mut self) {
-        self.settings.retain(|name, _| is_image_setting(name));
-    }
-
-    pub(crate) fn use_default_images(&mut self) {
-        self.settings = self.native_settings();
-    }
-
-    /// Whether any of its versions has one.
-    pub(crate) fn has_custom_image(&self) -> bool {
-        self.settings.keys().any(|name| is_image_setting(name))
-    }
-
-    /// The image of its current version, unless that is the default one.
-    pub(crate) fn custom_image(&self) -> serde_json::Result<Option<ServerImage>> {
-        let json = self.settings.get(&format!("{KEY_PREFIX}{}", self.pin));
-        json.map(|json| serde_json::from_str(json)).transpose()
-    }
-}
-
 /// Visits the command and the environment variables of each image in a plan.
 pub(crate) fn visit_image_commands(
     plan: &mut Plan,
     mut visit: impl FnMut(&mut [String], &mut BTreeMap<String, String>),
 ) {
-    let settings = servers(plan).flat_map(|key| &mut key.settings);
-    for (_, json) in settings.filter(|(name, _)| is_image_setting(name)) {
-        let Ok(mut image) = serde_json::from_str::<ServerImage>(json) else { continue };
+    for image in servers(plan).flat_map(|key| key.images.values_mut()) {
         visit(image.command.as_deref_mut().unwrap_or_default(), &mut image.env);
-        *json = serde_json::json!(image).to_string();
     }
 }
 
@@ -159,8 +118,7 @@ impl Images {
         for key in servers(&mut plan) {
             for pin in std::iter::once(&key.pin).chain(&key.then) {
                 if let Some(image) = self.0.get(&(key.kind, pin.clone())) {
-                    let json = serde_json::json!(image).to_string();
-                    key.settings.insert(format!("{KEY_PREFIX}{pin}"), json);
+                    key.images.insert(pin.clone(), image.clone());
                 }
             }
         }
@@ -175,26 +133,4 @@ fn conflicting_images(server: ServerKind, version: &str) -> Vec<Problem> {
         ProblemDetails::new(format!("{server} {version} is pinned to two different images"))
             .help(format!("give each image its own label, such as `{numbers}-acme`"));
     vec![Problem::in_request(Rule::BadPin, diagnostic)]
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_image_in_a_released_plan_is_read_and_is_no_native_setting() {
-        let json = r#"{"command":null,"data_path":null,"env":{},"env_prefix":null,
-            "image":"acme/kafka:9","ports":null,"server":"kafka","version":"4.3.1",
-            "version_probe":null}"#;
-        let key = ServerKey {
-            kind: ServerKind::Kafka,
-            pin: String::from("4.3.1"),
-            settings: BTreeMap::from([(String::from("ackproof:image:4.3.1"), json.to_owned())]),
-            nodes: 1,
-            then: None,
-        };
-        let image = ServerImage::with_upstream_layout(ServerKind::Kafka, "4.3.1", "acme/kafka:9");
-        assert_eq!(key.custom_image().expect("a valid image"), Some(image));
-        assert!(key.native_settings().is_empty());
-    }
 }

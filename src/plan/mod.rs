@@ -28,6 +28,7 @@ mod script;
 mod selection;
 pub(crate) mod server_config;
 mod server_features;
+pub(crate) mod server_key;
 pub(crate) mod server_steps;
 pub(crate) mod shard;
 pub(crate) mod share_groups;
@@ -49,6 +50,7 @@ use jiff::civil::Date;
 pub use request::{Request, SubjectMode};
 pub(crate) use request::{profile_scenario_ids, unused_pin_overrides};
 use serde::{Deserialize, Serialize};
+pub use server_key::ServerKey;
 
 use crate::checks::{CheckSpec, ExtraEvidence, PinSubject, Scope};
 use crate::names::{BrokerKind, EventSet, Level, ServerKind};
@@ -59,7 +61,7 @@ use crate::suite::control_spec::Defect;
 use crate::suite::deviations::DeviationFrequency;
 use crate::suite::handler::{CRASH_EXIT_CODE, FATAL_EXIT_CODE};
 use crate::suite::manifest::MissingCapability;
-use crate::suite::model::{Limits, Phase, Topology, WorkerSpec, Workload, is_one, one};
+use crate::suite::model::{Limits, Phase, Topology, WorkerSpec, Workload};
 use crate::suite::problem::fail_on_errors;
 use crate::suite::program::ProgramSpec;
 use crate::suite::version_range::VersionRange;
@@ -420,34 +422,6 @@ impl Unit {
             UpgradeSide::New => self.producer.as_ref().filter(|_| worker.role.publishes()),
         };
         other.map_or(&self.worker_manifest, |other| &other.manifest)
-    }
-}
-
-/// Describes the server that a unit needs. Units with the same key may share a server.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ServerKey {
-    pub kind: ServerKind,
-    pub pin: String,
-    /// Settings on top of the runner's fast defaults, under the server's native names.
-    pub settings: BTreeMap<String, String>,
-    /// The number of brokers in the cluster.
-    #[serde(default = "one", skip_serializing_if = "is_one")]
-    pub nodes: u32,
-    /// The version that the server is upgraded to, on the same data.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub then: Option<String>,
-}
-
-impl ServerKey {
-    pub(crate) fn is_pulsar_cluster(&self) -> bool {
-        self.kind == ServerKind::Pulsar && self.nodes > 1
-    }
-
-    /// One key for each version that the server will run. Each needs an image.
-    pub fn versions(&self) -> impl Iterator<Item = Self> {
-        let pins = std::iter::once(&self.pin).chain(&self.then);
-        pins.map(|pin| Self { pin: pin.clone(), then: None, ..self.clone() })
     }
 }
 

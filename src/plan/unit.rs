@@ -112,7 +112,7 @@ pub(super) fn build_unit(
 
     let server_key = |kind, pin: &str, settings, nodes| {
         let then = target.upgrade_version(kind).cloned();
-        ServerKey { kind, pin: pin.to_owned(), settings, nodes, then }
+        ServerKey { settings, nodes, then, ..ServerKey::new(kind, pin) }
     };
     let broker_settings = variant.topology.server.get(&broker).cloned().unwrap_or_default();
     let database_settings = variant.topology.database.clone();

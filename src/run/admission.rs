@@ -19,7 +19,6 @@ use crate::evidence::event::Event;
 use crate::evidence::store::find_history;
 use crate::names::Role;
 use crate::names::identity::UnitId;
-use crate::plan::external::cluster_file_of;
 use crate::plan::{LeaseKind, Unit, UnitKind};
 use crate::suite::program::ProgramSpec;
 
@@ -231,8 +230,7 @@ impl Admission {
         unit: &Unit,
         runs_alone: bool,
     ) -> (usize, OwnedRwLockWriteGuard<()>) {
-        let can_be_copied =
-            unit.lease == LeaseKind::Shared && cluster_file_of(&unit.server).is_none();
+        let can_be_copied = unit.lease == LeaseKind::Shared && unit.server.cluster_file.is_none();
         let extra_brokers = self.extra_brokers.load(Ordering::Relaxed);
         let last = if can_be_copied && !runs_alone { extra_brokers } else { 0 };
         // A restart of the shared broker would make all other units wait.
@@ -282,7 +280,7 @@ pub(super) fn can_start_early(unit: &Unit) -> bool {
     let is_usual_volume = unit.is_scaled() && unit.workload.events <= workload::DEFAULT_VOLUME;
     let is_short = unit.chaos().is_none() && (is_usual_volume || !workload::is_large(unit));
     let shares_servers = [unit.lease, unit.database_lease] == [LeaseKind::Shared; 2]
-        && cluster_file_of(&unit.server).is_none()
+        && unit.server.cluster_file.is_none()
         && !needs_broker_to_itself(unit)
         && redrive_command(unit).is_none();
     is_short

@@ -16,7 +16,7 @@ use crate::containers::image::ResolvedImage;
 use crate::env::EnvError;
 use crate::names::unique_names::UniqueNames;
 use crate::names::{Cause, EvidenceSource, ServerKind};
-use crate::plan::external::{EXTERNAL_SOURCE, cluster_file_of, reject_reserved_setting};
+use crate::plan::external::{EXTERNAL_SOURCE, reject_reserved_setting};
 use crate::plan::{Plan, ServerKey};
 use crate::wait::millis;
 
@@ -24,8 +24,10 @@ use crate::wait::millis;
 /// Returns a warning if only some scenarios lack a permission.
 pub(crate) async fn check_access(plan: &Plan, setup: &BootSetup) -> Result<Option<String>, String> {
     reject_reserved_setting(plan)?;
-    let cluster =
-        plan.units.iter().find_map(|unit| Some((&unit.server, cluster_file_of(&unit.server)?)));
+    let cluster = plan
+        .units
+        .iter()
+        .find_map(|unit| Some((&unit.server, unit.server.cluster_file.as_deref()?)));
     let Some((key, file)) = cluster else { return Ok(None) };
     let connected = connect(key, file, setup).await;
     let server = connected.map_err(|error| format!("{error}; nothing was run"))?;

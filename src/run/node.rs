@@ -224,7 +224,7 @@ impl Node {
     pub(super) async fn learn_unknown_settings(&self) -> Result<(), EnvError> {
         let Some(container) = self.containers().pop() else { return Ok(()) };
         let pin = container.spec().pin.clone();
-        let Some(config) = self.config.key.config_of(&pin) else { return Ok(()) };
+        let Some(config) = self.config.key.configs.get(&pin) else { return Ok(()) };
         if self.unknown_settings.lock().contains_key(&pin) {
             return Ok(());
         }

@@ -33,7 +33,6 @@ use crate::env::ports::PortAllocator;
 use crate::env::run_lock::Keep;
 use crate::env::settings::ServerSettings;
 use crate::names::{BrokerKind, Cause, ServerKind};
-use crate::plan::external::cluster_file_of;
 use crate::plan::{LeaseKind, ServerKey, Unit};
 use crate::proxy::{ProxyHooks, UnitConnections};
 use crate::reports::progress::ProgressEvent;
@@ -343,7 +342,7 @@ impl Launcher {
 
     async fn boot(&self, key: ServerKey, suffix: &str) -> BootResult<Server> {
         let setup = &self.setup;
-        if let Some(file) = cluster_file_of(&key) {
+        if let Some(file) = &key.cluster_file {
             return Ok(super::external::connect(&key, file, setup).await?);
         }
         let engine = setup.engine.as_ref().map_err(Clone::clone)?;
@@ -450,9 +449,9 @@ pub fn server_spec(key: &ServerKey, addresses: ServerAddresses) -> Result<Server
         None => postgres::server_spec(&key.pin, &settings, addresses),
     };
     let context = format!("image of {} {}", key.kind, key.pin);
-    match key.custom_image().map_err(|error| EnvError::new(&context, error))? {
+    match key.custom_image() {
         Some(image) => {
-            custom_image::adapt(spec, &image).map_err(|error| EnvError::new(&context, error))
+            custom_image::adapt(spec, image).map_err(|error| EnvError::new(&context, error))
         }
         None => Ok(spec),
     }
@@ -465,9 +464,7 @@ pub(crate) async fn obtain_image(
     engine: &DockerEngine,
     choice: ImageChoice,
 ) -> Result<(), EnvError> {
-    let settings = BTreeMap::new();
-    let key = ServerKey { kind, pin: pin.to_owned(), settings, nodes: 1, then: None };
-    let spec = server_spec(&key, NO_ADDRESSES)?;
+    let spec = server_spec(&ServerKey::new(kind, pin), NO_ADDRESSES)?;
     image::resolve(engine, &spec, choice, image::recipes_folder().as_deref()).await.map(drop)
 }
 

@@ -15,7 +15,6 @@ use crate::evidence::event::{AttestedComponent, Event, Process};
 use crate::evidence::starvation::Starvation;
 use crate::names::{BrokerKind, Cause, Role};
 use crate::plan::Unit;
-use crate::plan::external::cluster_file_of;
 use crate::spec::FaultSpec;
 use crate::spec::frame::FrameSelector;
 use crate::suite::model::WorkerSpec;
@@ -57,7 +56,7 @@ impl HangEvidence<'_> {
             return Some(Err(EvidenceProblem::new(Cause::Deadline, reason)));
         }
         // An existing cluster does not share this machine's load, and no baseline vouches for it.
-        if cluster_file_of(&self.unit.server).is_some() {
+        if self.unit.server.cluster_file.is_some() {
             return Some(Ok(format!("the server or the client hung: {symptom}")));
         }
         let cpus = self.cpus;

@@ -22,7 +22,7 @@ use crate::evidence::event::{Event, ReadKind};
 use crate::names::{
     BrokerKind, CallOutcome, Cause, EventSet, EvidenceSource, ServerKind, TopicRole,
 };
-use crate::plan::{Unit, external};
+use crate::plan::Unit;
 use crate::spec::script::{Action, Script};
 use crate::suite::model::SubscriptionType;
 use crate::suite::version_range::VersionRange;
@@ -100,7 +100,7 @@ fn has_batch_index_ack(unit: &Unit, history: &History) -> bool {
     if let Some(value) = unit.server.settings.get(BATCH_INDEX_ACK_SETTING) {
         return value.trim().eq_ignore_ascii_case("true");
     }
-    if external::cluster_file_of(&unit.server).is_some() {
+    if unit.server.cluster_file.is_some() {
         return false;
     }
     let Some(version) = server_version(Some(history), ServerKind::Pulsar) else { return false };

@@ -29,7 +29,7 @@ pub(super) fn of_cell(cell: &Cell, units: &JudgedUnits<'_>) -> Vec<UsedConfig> {
     let Some(subject) = units.get(cell.subject.as_str()) else { return Vec::new() };
     let unit = subject.unit;
     let runs = [Some(subject), units.get(cell.baseline.as_str())];
-    let describe = |(pin, config): (&String, ServerConfig)| {
+    let describe = |(pin, config): (&String, &ServerConfig)| {
         let histories = runs.iter().flatten().filter_map(|run| run.history.as_ref());
         let unknown = histories.flat_map(|one| one.global_events()).find_map(|event| match event {
             Event::UnknownSettings { pin: asked, keys } if asked == pin => Some(keys),
@@ -51,7 +51,7 @@ pub(super) fn of_cell(cell: &Cell, units: &JudgedUnits<'_>) -> Vec<UsedConfig> {
             }),
             lowered: config.applied.iter().filter_map(lower).collect(),
             unknown: unknown.map(|keys| keys.iter().cloned().collect()),
-            config,
+            config: config.clone(),
         }
     };
     unit.server.configs().map(describe).collect()

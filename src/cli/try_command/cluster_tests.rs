@@ -5,7 +5,6 @@ use std::path::Path;
 use super::tests::{parse, plan_against, subject_and_reference};
 use crate::drivers::service::ServiceTest;
 use crate::names::BrokerKind;
-use crate::plan::external::cluster_file_of;
 
 fn on_cluster(dir: &Path, broker: BrokerKind, options: &str) -> Result<ServiceTest, String> {
     let file = format!("fixtures/clusters/{broker}.yaml");
@@ -22,7 +21,7 @@ fn every_scenario_but_the_broker_restart_runs_on_the_cluster() {
         let file = format!("fixtures/clusters/{broker}.yaml");
         assert!(!plan.units.is_empty());
         for unit in &plan.units {
-            assert_eq!(cluster_file_of(&unit.server), Some(file.as_str()), "{}", unit.id);
+            assert_eq!(unit.server.cluster_file.as_deref(), Some(file.as_str()), "{}", unit.id);
             assert_eq!((unit.broker, unit.server.pin.as_str()), (broker, version));
         }
         let skipped = plan.cells.iter().filter(|cell| cell.unsupported.is_some());
@@ -69,7 +68,7 @@ fn the_old_version_runs_on_its_own_cluster() {
         let test = parse(dir.path(), &line).expect("a test");
         let plan = plan_against(test, &format!("cluster={old_file}")).expect("a plan");
         let units = subject_and_reference(&plan, "try/upgrade-same-results");
-        let clusters = units.map(|unit| cluster_file_of(&unit.server));
+        let clusters = units.map(|unit| unit.server.cluster_file.as_deref());
         assert_eq!(clusters, [new_cluster, Some(old_file.as_str())], "{options}");
     }
 }

@@ -170,10 +170,9 @@ async fn inspect_with_images(
 /// The servers of a plan, without the settings that do not affect their images.
 fn distinct_servers(plan: &Plan) -> BTreeSet<ServerKey> {
     let keys = plan.units.iter().flat_map(crate::plan::Unit::used_servers);
-    let without_settings = keys.flat_map(ServerKey::versions).map(|mut key| {
-        key.clear_native_settings();
-        ServerKey { nodes: 1, ..key }
-    });
+    let without_settings = keys
+        .flat_map(ServerKey::versions)
+        .map(|key| ServerKey { images: key.images, ..ServerKey::new(key.kind, &key.pin) });
     without_settings.collect()
 }
 

@@ -19,13 +19,9 @@ use super::{Plan, ServerKey};
 use crate::names::BrokerKind;
 use crate::spec::swap::ServerUpgradePath;
 
-/// Each version's configuration is stored in the `settings` of its `ServerKey` as JSON,
-/// under this prefix followed by the pin.
-const KEY_PREFIX: &str = "ackproof:config:";
-
 /// What one version of a server takes from its files. It has no value that is left out, because
 /// that can be a secret.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ServerConfig {
     pub(crate) file: String,
@@ -47,30 +43,23 @@ impl ServerConfig {
     }
 }
 
-pub(super) fn is_config_setting(name: &str) -> bool {
-    name.starts_with(KEY_PREFIX)
-}
-
 impl ServerKey {
-    pub(crate) fn config_of(&self, pin: &str) -> Option<ServerConfig> {
-        serde_json::from_str(self.settings.get(&format!("{KEY_PREFIX}{pin}"))?).ok()
-    }
-
     /// One for each version that it runs.
-    pub(crate) fn configs(&self) -> impl Iterator<Item = (&String, ServerConfig)> {
+    pub(crate) fn configs(&self) -> impl Iterator<Item = (&String, &ServerConfig)> {
         let pins = std::iter::once(&self.pin).chain(&self.then);
-        pins.filter_map(|pin| Some((pin, self.config_of(pin)?)))
+        pins.filter_map(|pin| self.configs.get_key_value(pin))
     }
 
     /// The user's settings for its current version, overridden by those of the scenario.
     pub(crate) fn configured_settings(&self) -> BTreeMap<String, String> {
-        let mut settings = self.config_of(&self.pin).map(|one| one.applied).unwrap_or_default();
+        let config = self.configs.get(&self.pin);
+        let mut settings = config.map(|one| one.applied.clone()).unwrap_or_default();
         for (key, value) in &mut settings {
             if let Some(lowered) = self.lowered_replicas(key, value) {
                 *value = lowered.to_string();
             }
         }
-        settings.extend(self.native_settings());
+        settings.extend(self.settings.clone());
         settings
     }
 
@@ -97,7 +86,7 @@ pub(crate) fn apply(
     let planned = Vec::from_iter(plan.units.iter().filter_map(|unit| unit.scope.path.clone()));
     let upgrades = if planned.is_empty() { declared } else { planned };
     // Thousands of units can share a few versions.
-    let mut json_by_version = BTreeMap::new();
+    let mut config_by_version = BTreeMap::new();
     for unit in &mut plan.units {
         let server = &mut unit.server;
         let paths = upgrades.iter().filter(|path| path.server == server.kind);
@@ -106,14 +95,11 @@ pub(crate) fn apply(
                 && paths.clone().all(|path| path.to != server.pin);
         let upgraded = server.then.iter().map(|pin| (pin, false));
         for (pin, is_old) in std::iter::once((&server.pin, starts_old)).chain(upgraded) {
-            let json = match json_by_version.entry((unit.broker, pin.clone(), is_old)) {
+            let config = match config_by_version.entry((unit.broker, pin.clone(), is_old)) {
                 Entry::Occupied(entry) => entry.into_mut(),
-                Entry::Vacant(entry) => {
-                    let config = files.for_server(unit.broker, pin, is_old)?;
-                    entry.insert(config.map(|config| serde_json::json!(config).to_string()))
-                }
+                Entry::Vacant(entry) => entry.insert(files.for_server(unit.broker, pin, is_old)?),
             };
-            server.settings.extend(json.clone().map(|json| (format!("{KEY_PREFIX}{pin}"), json)));
+            server.configs.extend(config.clone().map(|config| (pin.clone(), config)));
         }
     }
     for cell in &mut plan.cells {

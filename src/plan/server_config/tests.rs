@@ -171,18 +171,9 @@ fn each_version_gets_one_file_for_its_brokers_and_one_for_its_bookies() {
 fn a_scenario_and_the_number_of_nodes_take_precedence() {
     let config = parse("min.insync.replicas=3\nlog.retention.ms=5\nmessage.max.bytes=7");
     let settings = |nodes| {
-        let settings = [
-            (format!("{KEY_PREFIX}4.3.1"), serde_json::json!(config).to_string()),
-            (String::from("log.retention.ms"), String::from("6")),
-        ];
-        let pin = String::from("4.3.1");
-        let key = ServerKey {
-            kind: ServerKind::Kafka,
-            pin,
-            settings: settings.into(),
-            nodes,
-            then: None,
-        };
+        let mut key = ServerKey { nodes, ..ServerKey::new(ServerKind::Kafka, "4.3.1") };
+        key.configs.insert(key.pin.clone(), config.clone());
+        key.settings.insert(String::from("log.retention.ms"), String::from("6"));
         Vec::from_iter(key.configured_settings().into_values()).join(" ")
     };
     assert_eq!([settings(1), settings(3), settings(5)], ["6 7 1", "6 7 2", "6 7 3"]);

@@ -8,7 +8,7 @@ use maud::{Markup, html};
 use super::{STYLE, badge, document, problem_summary, start_time};
 use crate::checks::format_count;
 use crate::names::{Outcome, serialized_name};
-use crate::plan::external::{EXTERNAL_SOURCE, cluster_file_of};
+use crate::plan::external::EXTERNAL_SOURCE;
 use crate::plan::{Plan, Unit};
 use crate::reports::HTML_FILE;
 use crate::reports::conformance::file::ConformanceFile;
@@ -231,7 +231,7 @@ impl ConformancePage<'_> {
 
 /// `None` for an existing cluster, which its cluster file describes.
 fn describe_own_server(unit: &Unit) -> Option<String> {
-    let server = Some(&unit.server).filter(|server| cluster_file_of(server).is_none())?;
+    let server = Some(&unit.server).filter(|server| server.cluster_file.is_none())?;
     let nodes = format_count(server.nodes.into(), "node");
     let settings = server.configured_settings().into_iter();
     let changes: String = settings.map(|(name, value)| format!(", {name}={value}")).collect();

@@ -37,14 +37,12 @@ impl BootSlots {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use futures_util::FutureExt;
 
     use super::*;
 
     fn server(kind: ServerKind, nodes: u32) -> ServerKey {
-        ServerKey { kind, pin: String::from("4"), settings: BTreeMap::new(), nodes, then: None }
+        ServerKey { nodes, ..ServerKey::new(kind, "4") }
     }
 
     fn may_boot(slots: &BootSlots, kind: ServerKind, nodes: u32) -> bool {

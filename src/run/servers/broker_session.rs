@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use super::{BootResult, Lease, Server, ServerPool};
 use crate::names::ServerKind;
-use crate::plan::external::cluster_file_of;
 use crate::plan::{LeaseKind, ServerKey, Unit};
 use crate::spec::FaultSpec;
 use crate::spec::restart::ShutdownMode;
@@ -39,7 +38,7 @@ impl ServerPool {
 /// The key with which the server of a lease boots, if these units are planned.
 pub(super) fn boot_key((key, kind): &Lease, units: &[Unit]) -> ServerKey {
     let is_lone_broker =
-        key.kind == ServerKind::Kafka && key.nodes == 1 && cluster_file_of(key).is_none();
+        key.kind == ServerKind::Kafka && key.nodes == 1 && key.cluster_file.is_none();
     let mut users = units.iter().filter(|unit| unit.server == *key && unit.lease == *kind);
     // An exclusive broker exists to be taken down, perhaps by a unit of a later stage.
     let may_be_killed = *kind == LeaseKind::Exclusive || users.any(may_kill_broker);
@@ -71,7 +70,7 @@ mod tests {
         let (name, _) = LONG_SESSION;
         let settings = BTreeMap::from_iter(configured.map(|ms| (name.to_owned(), ms.to_owned())));
         let pin = String::from("4.3.1");
-        let key = ServerKey { kind: ServerKind::Kafka, pin, settings, nodes, then: None };
+        let key = ServerKey { settings, nodes, ..ServerKey::new(ServerKind::Kafka, &pin) };
         boot_key(&(key, kind), &[]).settings.remove(name)
     }
 

@@ -96,9 +96,8 @@ pub(in crate::run) async fn probe_version(
     timeout: std::time::Duration,
 ) -> Result<Option<Attestation>, EnvError> {
     let error = |detail: String| EnvError::new("version_probe", detail);
-    let key = ServerKey { pin: container.spec().pin.clone(), ..key.clone() };
-    let image = key.custom_image().map_err(|e| error(e.to_string()))?;
-    let Some(probe) = image.and_then(|image| image.version_probe) else { return Ok(None) };
+    let image = key.images.get(&container.spec().pin);
+    let Some(probe) = image.and_then(|image| image.version_probe.clone()) else { return Ok(None) };
     let command = probe.join(" ");
     let output = tokio::time::timeout(timeout, container.exec(&probe)).await;
     let output =

@@ -106,7 +106,7 @@ impl Launcher {
         let service = database.first_service();
         let (container, base) = self.start_seed_container(&engine, &request, service).await?;
         let mut key = request.pinned.clone();
-        key.use_default_images();
+        key.images.clear();
         let mut defaults = Vec::new();
         if base.source == FROM_COMPOSE {
             key.pin = container.major_version.to_string();
@@ -193,7 +193,7 @@ impl Launcher {
 
 fn prefers_project_image(request: &SeedRequest, service: &Service, choice: ImageChoice) -> bool {
     let pinned = &request.pinned;
-    let has_pinned_image = pinned.has_custom_image();
+    let has_pinned_image = !pinned.images.is_empty();
     let is_covered_by_pin =
         official_tag(service).is_some_and(|tag| tag == pinned.pin || choice == ImageChoice::Local);
     !(request.compose.pinned_postgres || has_pinned_image || is_covered_by_pin)
@@ -217,13 +217,7 @@ mod tests {
             let settings = Default::default();
             let request = SeedRequest {
                 compose: ComposeSpec { pinned_postgres, ..ComposeSpec::default() },
-                pinned: ServerKey {
-                    kind: ServerKind::Postgres,
-                    pin,
-                    settings,
-                    nodes: 1,
-                    then: None,
-                },
+                pinned: ServerKey { settings, ..ServerKey::new(ServerKind::Postgres, &pin) },
                 options: SeedOptions { runs_init_scripts: true, database_name: None },
                 has_own_tables: false,
             };

@@ -14,7 +14,9 @@ use crate::suite::rule::Rule;
 use crate::suite::validation::location::Location;
 
 /// The image for one version of a server. Omitted keys have the values of the upstream image.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ServerImage {
     /// The server that the image provides.
@@ -42,7 +44,20 @@ pub(crate) struct ServerImage {
 }
 
 /// The ports inside a server's container.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    Default,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ImagePorts {
     /// The port for workers. Defaults to 9092 (Kafka), 6650 (Pulsar) or 5432 (PostgreSQL).

@@ -26,7 +26,9 @@ fn no_unit_stops_or_reconfigures_an_existing_cluster() {
         assert_eq!(unsupported_reason(&plan, "at-least-once/ack-lost"), None);
         for unit in &plan.units {
             assert_eq!((unit.broker, unit.lease), (broker, LeaseKind::Shared), "{}", unit.id);
-            assert!(unit.server.settings.keys().eq(["ackproof:cluster"]), "{}", unit.id);
+            let saved = serde_json::json!(unit.server);
+            let settings = saved["settings"].as_object().unwrap();
+            assert!(settings.keys().eq(["ackproof:cluster"]), "{}", unit.id);
         }
     }
 }

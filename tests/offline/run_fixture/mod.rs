@@ -225,20 +225,13 @@ pub fn effects_check(of: EventSet, count: Bound) -> CheckSpec {
 }
 
 fn planned_unit(id: &str, kind: UnitKind, faults: Vec<FaultSpec>) -> Unit {
-    let server_key = |kind, pin: &str| ServerKey {
-        kind,
-        pin: pin.to_owned(),
-        settings: BTreeMap::new(),
-        nodes: 1,
-        then: None,
-    };
     let pin = |subject, version: &str| Pin { subject, version: version.to_owned() };
     Unit {
         id: id.to_owned(),
         kind,
         broker: BrokerKind::Kafka,
-        server: server_key(ServerKind::Kafka, "4.3.1"),
-        database: server_key(ServerKind::Postgres, "17"),
+        server: ServerKey::new(ServerKind::Kafka, "4.3.1"),
+        database: ServerKey::new(ServerKind::Postgres, "17"),
         lease: LeaseKind::Shared,
         database_lease: LeaseKind::Shared,
         worker_manifest: String::from("rust"),

@@ -1,7 +1,7 @@
 //! Tests how server pins are planned: release lines, images, missing features and upgrade paths.
 
 use ackproof::Plan;
-use ackproof::internals::{NO_ADDRESSES, Unit, server_spec};
+use ackproof::internals::{NO_ADDRESSES, ServerKey, ServerKind, Unit, server_spec};
 
 use super::project::{FULL_SUITE, PINS, Project, edited};
 
@@ -38,7 +38,8 @@ fn a_pin_gives_the_version_and_the_image() {
 #[test]
 fn a_described_image_changes_the_container_of_its_version_only() {
     let project = Project::new(FULL_SUITE).with_file("vendor.yaml", VENDOR);
-    assert!(first_unit(&project, ". --pin kafka=4.3.1").server.settings.is_empty());
+    let other_version = first_unit(&project, ". --pin kafka=4.3.1").server;
+    assert_eq!(other_version, ServerKey::new(ServerKind::Kafka, "4.3.1"));
     let key = first_unit(&project, ". --pin kafka=4.3.1-vendor").server;
     let spec = server_spec(&key, NO_ADDRESSES).unwrap();
     let env = |name: &str| spec.env.iter().find(|(key, _)| key == name).unwrap().1.as_str();

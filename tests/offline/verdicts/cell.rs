@@ -101,7 +101,9 @@ fn hazard_fails_if_the_users_settings_lose_events_unless_that_is_accepted() {
             subject.scope.faults.clear();
             let config = r#"{"file": "f", "broker": "kafka", "applied": {}, "left_out": {}}"#;
             let key = format!("ackproof:config:{}", subject.server.pin);
-            subject.server.settings.insert(key, config.to_owned());
+            let mut saved = serde_json::json!(subject.server);
+            saved["settings"][key] = config.into();
+            subject.server = serde_json::from_value(saved).unwrap();
             if is_lost {
                 let is_effect = |event: &Event| matches!(event, Event::AuditRow(_));
                 fixture.edit_history(SUBJECT, |history| history.without(is_effect));

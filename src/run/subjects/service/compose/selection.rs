@@ -5,7 +5,6 @@ use crate::containers::compose::error::ComposeError;
 use crate::containers::compose::stack::{OldService, Replacement, Selection, Stack};
 use crate::names::BrokerKind;
 use crate::plan::Unit;
-use crate::plan::external::cluster_file_of;
 use crate::suite::compose::container_placeholder;
 use crate::suite::program::ProgramSpec;
 
@@ -47,7 +46,7 @@ pub(crate) fn stacks_of(units: &[Unit]) -> Result<Vec<Stack>, Refusal> {
 /// Compares everything that [`stack_of`] reads from a unit.
 fn has_same_stack(unit: &Unit, other: &Unit) -> bool {
     unit.broker == other.broker
-        && cluster_file_of(&unit.server) == cluster_file_of(&other.server)
+        && unit.server.cluster_file == other.server.cluster_file
         && unit.database.then.is_some() == other.database.then.is_some()
         && unit.programs().eq(other.programs())
 }
@@ -61,7 +60,7 @@ pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, Refusal> {
     }) {
         return Err(Refusal::DifferentProjects);
     }
-    if cluster_file_of(&unit.server).is_some() || unit.database.then.is_some() {
+    if unit.server.cluster_file.is_some() || unit.database.then.is_some() {
         return Err(Refusal::UnsupportedServers);
     }
     let endpoints = unit.programs().flat_map(|program| &program.http);

@@ -28,7 +28,6 @@ use crate::evidence::event::names::{ReadTopic, UsedNames, WrittenTopic};
 use crate::evidence::event::{Event, Process};
 use crate::names::event_id::ordinal_of;
 use crate::names::{Role, TopicRole};
-use crate::plan::external::cluster_file_of;
 use crate::proxy::UnitConnections;
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;
@@ -67,7 +66,7 @@ fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
 }
 
 fn is_existing_cluster(context: &UnitContext) -> bool {
-    cluster_file_of(&context.unit.server).is_some()
+    context.unit.server.cluster_file.is_some()
 }
 
 fn manages_topics(context: &UnitContext) -> bool {
