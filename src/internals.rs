@@ -25,7 +25,7 @@ pub use crate::names::{
 };
 pub use crate::plan::{
     Cell, ClientPin, ComputedWait, ControlRef, CrashPoint, Expectation, FrameSide, KnownIssue,
-    LeaseKind, PLAN_VERSION, RepeatedRuns, ServerKey, SubjectMode, Unit, UnitKind,
+    LeaseKind, PLAN_VERSION, RepeatedRuns, ServerKey, Unit, UnitKind,
 };
 pub use crate::process::sockets::SocketOwner;
 pub use crate::proxy::{FrameInjection, ProxyHooks, ProxyListener};

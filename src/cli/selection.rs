@@ -7,7 +7,6 @@ use clap::Args;
 
 use super::arguments::{WORKERS_VARIABLE, one_or_more, path_or_built_in};
 use crate::drivers::planning::selection::Selection;
-use crate::drivers::planning::server_config;
 use crate::plan::{Request, SubjectMode};
 
 #[derive(Debug, Args)]
@@ -77,14 +76,7 @@ pub(crate) struct ServerConfigArguments {
     /// addresses, paths, security, plugins and sizes. Of two for one server, the first is for the
     /// old version.
     #[arg(long, value_name = "FILE", conflicts_with = "cluster")]
-    server_config: Vec<String>,
-}
-
-impl ServerConfigArguments {
-    pub(super) fn add_to(&self, mut pins: Vec<String>) -> Vec<String> {
-        pins.extend(self.server_config.iter().map(|file| server_config::to_override(file)));
-        pins
-    }
+    pub(super) server_config: Vec<String>,
 }
 
 impl PlanArguments {
@@ -103,7 +95,8 @@ impl SelectionArguments {
             sets: self.sets,
             clients: self.clients,
             producer: self.producer,
-            overrides: planning.server_config.add_to(self.pins),
+            overrides: self.pins,
+            server_configs: planning.server_config.server_config,
             filters: self.filters,
             subjects: if self.only_controls {
                 SubjectMode::OnlyControls

@@ -113,11 +113,11 @@ impl TryArguments {
             },
             ..RunOptions::new(self.dir.join(OUT_DIR))
         };
-        let pins = service_options.overrides();
         Workspace {
             dir: self.dir.clone(),
             workers: self.workers.clone(),
-            pins,
+            pins: service_options.pins.clone(),
+            server_configs: service_options.server_configs(),
             cluster: None,
             options,
         }

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::planning::{server_config, worker_dirs};
+use super::planning::worker_dirs;
 use crate::containers::image::ImageChoice;
 
 pub(super) struct RunCommand(Vec<String>);
@@ -33,10 +33,8 @@ impl RunCommand {
         self
     }
 
-    /// Takes the `overrides` of a request.
-    pub(super) fn pins(self, overrides: &[String]) -> Self {
-        let (files, pins) = server_config::split(overrides);
-        self.option("--pin", pins).option("--server-config", files)
+    pub(super) fn servers(self, pins: &[String], server_configs: &[String]) -> Self {
+        self.option("--pin", pins).option("--server-config", server_configs)
     }
 
     pub(super) fn flag(mut self, name: &str, is_set: bool) -> Self {

@@ -31,8 +31,8 @@ use crate::suite::{LoadedFiles, unsupported};
 
 /// Keeps the client options that have no effect: the caller removes them and warns about them.
 pub(super) fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan, Vec<Problem>> {
-    let (images, mut request) = Images::read(loaded, request)?;
-    let trusts_version = !request.take_features_of_cluster();
+    let (images, request) = Images::read(loaded, request)?;
+    let trusts_version = !request.asks_cluster_for_features;
     let (images, request) = (&images, &request);
     let selection = Selection::read(loaded, request)?;
     let scenarios = candidates::loaded_scenarios(loaded);

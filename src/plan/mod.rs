@@ -47,8 +47,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use filter::matching_cell_ids;
 use jiff::civil::Date;
-pub use request::{Request, SubjectMode};
-pub(crate) use request::{profile_scenario_ids, unused_pin_overrides};
+pub use request::Request;
+pub(crate) use request::{SubjectMode, profile_scenario_ids, unused_pin_overrides};
 use serde::{Deserialize, Serialize};
 pub use server_key::ServerKey;
 

@@ -33,6 +33,12 @@ pub struct Request {
     pub producer: Option<String>,
     /// Values of `--pin`, such as `kafka=4.4.0` or `rdkafka=0.38.0`. They apply to every set.
     pub overrides: Vec<String>,
+    /// The files of `--server-config`. The command line reads and applies them, and `build_plan`
+    /// does not.
+    pub server_configs: Vec<String>,
+    /// Whether cells are planned whatever features the broker's version has, because an existing
+    /// cluster is then asked for them.
+    pub asks_cluster_for_features: bool,
     /// Filter expressions. A cell is selected if one matches it, or if there are none.
     pub filters: Vec<String>,
     pub subjects: SubjectMode,
@@ -73,6 +79,8 @@ impl Default for Request {
             clients: Vec::new(),
             producer: None,
             overrides: Vec::new(),
+            server_configs: Vec::new(),
+            asks_cluster_for_features: false,
             filters: Vec::new(),
             subjects: SubjectMode::Scenarios,
             seed: 1,

@@ -16,8 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use ackproof::internals::{
-    SubjectMode, WorkerManifest, load_manifest, plan_command, plan_table, validate,
-    validate_command,
+    WorkerManifest, load_manifest, plan_command, plan_table, validate, validate_command,
 };
 use ackproof::{LoadedFiles, Problem, Request, load};
 use proptest::prelude::*;
@@ -76,19 +75,9 @@ fn fixture_worker() -> WorkerManifest {
 /// Requests every cell of these pin sets, without repetitions.
 fn plan_request(sets: &[&str], manifests: Vec<WorkerManifest>) -> Request {
     Request {
-        profile: None,
         sets: sets.iter().map(|set| (*set).to_owned()).collect(),
-        clients: Vec::new(),
-        producer: None,
-        publisher: None,
-        overrides: Vec::new(),
-        filters: Vec::new(),
-        subjects: SubjectMode::Scenarios,
-        seed: 1,
-        repeat: std::num::NonZeroU32::MIN,
-        shard: None,
-        without: Vec::new(),
         manifests,
+        ..Request::default()
     }
 }
 

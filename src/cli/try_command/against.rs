@@ -24,6 +24,7 @@ pub(super) fn old_version(
     let mut old = OldVersion {
         values: arguments.against.clone(),
         pins: new.workspace.pins.clone(),
+        server_configs: new.workspace.server_configs.clone(),
         accepted: arguments.accept.clone(),
         ..OldVersion::default()
     };
@@ -54,7 +55,7 @@ pub(super) fn old_version(
         old.pins.retain(|other| other.split('=').next() != Some(server));
         old.pins.push(pin.clone());
     }
-    server_config::select_old_files(&mut old.pins);
+    old.server_configs = server_config::for_old_version(&old.server_configs);
     Ok(Some(old))
 }
 
@@ -76,6 +77,7 @@ fn read_checkout(directory: &Path, old: &mut OldVersion) -> Result<(), Error> {
     let checkout = options.to_checkout(&arguments, directory);
     old.checkout =
         Some(checkout.map_err(|error| Error::Usage(format!("the old version: {error}")))?);
-    old.pins = options.overrides();
+    old.server_configs = options.server_configs();
+    old.pins = options.pins;
     Ok(())
 }

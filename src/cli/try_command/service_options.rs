@@ -192,7 +192,7 @@ pub(crate) struct ServiceOptions {
     pub(super) cluster: Option<String>,
     /// Override a server version, such as `kafka=4.1.2` (repeatable).
     #[arg(long = "pin", value_name = "NAME=VERSION", value_delimiter = ',')]
-    pins: Vec<String>,
+    pub(super) pins: Vec<String>,
     #[command(flatten)]
     server_config: ServerConfigArguments,
     /// Run this many units in parallel. Defaults to 4 per CPU core.
@@ -214,8 +214,8 @@ impl ServiceOptions {
         arguments.broker_kind()
     }
 
-    pub(super) fn overrides(&self) -> Vec<String> {
-        self.server_config.add_to(self.pins.clone())
+    pub(super) fn server_configs(&self) -> Vec<String> {
+        self.server_config.server_config.clone()
     }
 
     /// Whether any option describes a service, as opposed to how it is run.

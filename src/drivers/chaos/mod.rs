@@ -123,7 +123,7 @@ impl ChaosTest {
         let request = Request { shard: self.shard.clone(), ..self.workspace.request() };
         let command = self.workspace.run_command(&files, &request).into_words();
         let runnable = planning::plan_files(&files, workers, request)?;
-        planning::server_config::check_used(&self.workspace.pins, &[&runnable.plan])?;
+        planning::server_config::check_used(&self.workspace.server_configs, &[&runnable.plan])?;
         Ok((runnable, command))
     }
 

@@ -47,6 +47,8 @@ pub(crate) struct Workspace {
     pub(crate) workers: PathBuf,
     /// The values of `--pin`.
     pub(crate) pins: Vec<String>,
+    /// The files of `--server-config`.
+    pub(crate) server_configs: Vec<String>,
     /// It takes the place of the runner's own broker.
     pub(crate) cluster: Option<ExistingCluster>,
     pub(crate) options: RunOptions,
@@ -66,7 +68,7 @@ impl Workspace {
     pub(super) fn request(&self) -> Request {
         let mut overrides = self.pins.clone();
         overrides.extend(self.cluster.as_ref().map(ExistingCluster::pin));
-        Request { overrides, ..Request::default() }
+        Request { overrides, server_configs: self.server_configs.clone(), ..Request::default() }
     }
 
     pub(super) fn pins_file(&self) -> PathBuf {
@@ -85,7 +87,7 @@ impl Workspace {
     /// The command that runs these saved files.
     pub(super) fn run_command(&self, files: &[PathBuf], request: &Request) -> RunCommand {
         RunCommand::new(files, Some(self.workers.as_path()))
-            .pins(&request.overrides)
+            .servers(&request.overrides, &request.server_configs)
             .option("--filter", &request.filters)
             .option("--shard", &request.shard)
             .option("--repeat", (request.repeat.get() > 1).then_some(request.repeat))

@@ -167,7 +167,7 @@ fn plan_with_manifests(
     mut manifests: WorkerManifests,
     mut request: Request,
 ) -> Result<RunnablePlan, Vec<Problem>> {
-    let config_files = server_config::take(loaded, &mut request)?;
+    let config_files = server_config::read(loaded, &request.server_configs)?;
     defaults::complete_versions(loaded, &mut request);
     let has_default = loaded.profiles.iter().any(|read| read.file.name.value == DEFAULT_PROFILE);
     if request.profile.is_none() && request.filters.is_empty() && has_default {

@@ -38,7 +38,7 @@ impl Selection {
         let suites = self.load_suites();
         let cluster = ExistingCluster::read(path).map_err(Vec::from)?;
         let mut request = self.request.clone();
-        request.leave_features_to_cluster();
+        request.asks_cluster_for_features = true;
         let mut runnable = self.plan_with_version_of(&cluster, &suites, request)?;
         runnable.plan = cluster.mark_missing_features(runnable.plan).await?;
         let runnable = restrict(&cluster, runnable)?;
@@ -90,7 +90,7 @@ impl Selection {
             .option("--set", &request.sets)
             .option("--clients", &request.clients)
             .option("--producer", &request.producer)
-            .pins(&request.overrides)
+            .servers(&request.overrides, &request.server_configs)
             .option("--cluster", &self.cluster)
             .option("--seed", [request.seed])
             .option("--repeat", [request.repeat])

@@ -12,26 +12,10 @@ use crate::suite::source::{SourceFile, YamlPath};
 use crate::suite::{LoadedFiles, Problem};
 use crate::user_file::{self, FileKind};
 
-/// Each file is one of the `overrides` of a `Request`, with this prefix.
-/// Only this file knows that.
-const PREFIX: &str = "ackproof:server-config=";
-
-pub(crate) fn to_override(file: &str) -> String {
-    format!("{PREFIX}{file}")
-}
-
-/// The files, and the values of `--pin`.
-pub(in crate::drivers) fn split(overrides: &[String]) -> (Vec<&str>, Vec<&str>) {
-    let values = overrides.iter().map(String::as_str);
-    let files = values.clone().filter_map(|value| value.strip_prefix(PREFIX));
-    (files.collect(), values.filter(|value| !value.starts_with(PREFIX)).collect())
-}
-
-/// Makes a plan without upgrades use the files of the old version. Such a plan takes the last file
-/// for each server, so this reverses their order.
-pub(crate) fn select_old_files(overrides: &mut Vec<String>) {
-    let files = Vec::from_iter(overrides.extract_if(.., |value| value.starts_with(PREFIX)));
-    overrides.extend(files.into_iter().rev());
+/// The files for a plan of the old version. A plan without upgrades takes the last file for each
+/// server, so this reverses their order.
+pub(crate) fn for_old_version(files: &[String]) -> Vec<String> {
+    files.iter().rev().cloned().collect()
 }
 
 /// Why a file cannot be used.
@@ -63,20 +47,14 @@ impl LoadError {
     }
 }
 
-/// Removes the files from the request, and reads them.
-pub(super) fn take(
-    loaded: &LoadedFiles,
-    request: &mut Request,
-) -> Result<ConfigFiles, Vec<Problem>> {
-    let paths = Vec::from_iter(split(&request.overrides).0.into_iter().map(PathBuf::from));
-    request.overrides.retain(|value| !value.starts_with(PREFIX));
+/// Reads the files of `--server-config`, or else those that the pins name.
+pub(super) fn read(loaded: &LoadedFiles, paths: &[String]) -> Result<ConfigFiles, Vec<Problem>> {
     if paths.is_empty() {
         return load_from_pins(loaded);
     }
     let mut files = ConfigFiles::default();
     for path in paths {
-        load(&path, &mut files)
-            .map_err(|error| vec![error.in_file(&path.display().to_string())])?;
+        load(Path::new(path), &mut files).map_err(|error| vec![error.in_file(path)])?;
     }
     Ok(files)
 }
@@ -117,14 +95,14 @@ pub(super) fn apply(
 }
 
 /// Fails with a problem for each file of `--server-config` that none of the plans uses.
-pub(crate) fn check_used(overrides: &[String], plans: &[&Plan]) -> Result<(), Vec<Problem>> {
+pub(crate) fn check_used(files: &[String], plans: &[&Plan]) -> Result<(), Vec<Problem>> {
     let problem = |file: &str| {
         let help = "remove it, or select cells of its broker. Of two files for one server, the \
                     first is only for the old version of an upgrade or of --against";
         let details = ProblemDetails::new("no selected cell uses this file of --server-config");
         Problem::in_file(Rule::BadOption, file, details.help(help.to_owned()))
     };
-    let problems = Vec::from_iter(unused(split(overrides).0, plans).into_iter().map(problem));
+    let problems = Vec::from_iter(unused(files, plans).into_iter().map(problem));
     if problems.is_empty() { Ok(()) } else { Err(problems) }
 }
 
@@ -133,31 +111,32 @@ pub(crate) fn check_used(overrides: &[String], plans: &[&Plan]) -> Result<(), Ve
 pub(super) fn check_selection(request: &Request, plan: &Plan) -> Result<(), Vec<Problem>> {
     let selects_by_id = request.filters.iter().any(|filter| filter.contains("id("));
     if request.shard.is_none() && !selects_by_id {
-        return check_used(&request.overrides, &[plan]);
+        return check_used(&request.server_configs, &[plan]);
     }
-    warn_of_unused(split(&request.overrides).0, plan);
+    warn_of_unused(&request.server_configs, plan);
     Ok(())
 }
 
 /// A pins file serves every selection of cells, so a file of it that this one lacks is no error.
 pub(super) fn warn_of_unused_in_pins(loaded: &LoadedFiles, request: &Request, plan: &Plan) {
-    if !split(&request.overrides).0.is_empty() {
+    if !request.server_configs.is_empty() {
         return;
     }
     for pins in &loaded.pins {
         let paths = pins.file.server_config.iter().map(|file| path_beside(&pins.source, file));
         let names = Vec::from_iter(paths.map(|path| path.display().to_string()));
-        warn_of_unused(names.iter().map(String::as_str).collect(), plan);
+        warn_of_unused(&names, plan);
     }
 }
 
-fn warn_of_unused(files: Vec<&str>, plan: &Plan) {
+fn warn_of_unused(files: &[String], plan: &Plan) {
     for file in unused(files, &[plan]) {
         stderr::warn_once(&format!("{file} has no effect: no selected cell uses it"));
     }
 }
 
-fn unused<'a>(mut files: Vec<&'a str>, plans: &[&Plan]) -> Vec<&'a str> {
+fn unused<'a>(files: &'a [String], plans: &[&Plan]) -> Vec<&'a str> {
+    let mut files = Vec::from_iter(files.iter().map(String::as_str));
     let units = || plans.iter().flat_map(|plan| &plan.units);
     let running_brokers = BTreeSet::from_iter(units().map(|unit| unit.broker));
     let brokers = plans.iter().flat_map(|plan| &plan.cells).map(|cell| cell.broker);

@@ -16,7 +16,7 @@ pub(super) fn check(
 ) -> Result<(), Vec<Problem>> {
     server_config::warn_of_unused_in_pins(loaded, request, &runnable.plan);
     let request = Request {
-        overrides: server_config::split(&request.overrides).1.into_iter().map(plain_pin).collect(),
+        overrides: request.overrides.iter().map(|pin| plain_pin(pin)).collect(),
         manifests: runnable.manifests.iter().map(|(manifest, _)| manifest.clone()).collect(),
         ..request.clone()
     };

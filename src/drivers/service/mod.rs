@@ -163,6 +163,7 @@ impl ServiceTest {
     fn options_sha256(&self) -> String {
         let dir = &self.workspace.dir;
         let mut pins = self.workspace.request().overrides;
+        pins.extend_from_slice(&self.workspace.server_configs);
         // Shards that were compared with different versions are not one run.
         pins.extend(self.service.old_version.iter().flat_map(|old| old.values.clone()));
         pins.extend(self.service.upgrade.iter().map(ServerUpgrade::paths_file));
@@ -304,10 +305,10 @@ impl ServiceTest {
 
     /// The command that runs the saved suite. Repeating `try` would generate a new one.
     pub(crate) fn run_command(&self) -> Vec<String> {
-        let Workspace { dir, workers, pins, cluster, options } = &self.workspace;
+        let Workspace { dir, workers, pins, server_configs, cluster, options } = &self.workspace;
         RunCommand::new(std::slice::from_ref(dir), Some(workers.as_path()))
             .images(options.images)
-            .pins(pins)
+            .servers(pins, server_configs)
             .option("--cluster", cluster.as_ref().map(|cluster| &cluster.path))
             .option("--shard", self.selection.shard)
             .into_words()

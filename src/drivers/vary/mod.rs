@@ -213,11 +213,11 @@ impl<'a> Search<'a> {
     /// The command that compares the versions on one seed.
     fn comparison_command(&self, seed: u64) -> Vec<String> {
         let VaryRequest { broker, against, client_config, .. } = self.request;
-        let Workspace { workers, pins, options, dir, .. } = &self.target.workspace;
+        let Workspace { workers, pins, server_configs, options, dir, .. } = &self.target.workspace;
         RunCommand::vary(workers)
             .option("--broker", [broker])
             .option("--seed", [seed])
-            .pins(pins)
+            .servers(pins, server_configs)
             .option("--against", against)
             .option("--client-config", client_config.as_ref().map(|file| file.display()))
             .option("--dir", [dir.display()])

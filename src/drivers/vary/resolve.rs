@@ -98,13 +98,14 @@ pub(super) fn resolve(
     let subject = side(subject_plan, &loaded, dir, workspace.request())?;
     let mut reference = None;
     if let Some((against, pins)) = request.against.as_ref().zip(reference_pins) {
-        let reference_request = Request { overrides: pins, ..Request::default() };
+        let server_configs = server_config::for_old_version(&workspace.server_configs);
+        let reference_request = Request { overrides: pins, server_configs, ..Request::default() };
         let plan = planning::plan_validated(&loaded, dir, reference_request.clone())
             .map_err(|problems| attribute_to_against(against, &problems))?;
         reference = Some(side(plan, &loaded, dir, reference_request)?);
     }
     let plans = Vec::from_iter(reference.iter().chain([&subject]).map(|side| &side.sample.plan));
-    server_config::check_used(&workspace.pins, &plans)?;
+    server_config::check_used(&workspace.server_configs, &plans)?;
     let mut target = Target { workspace, subject, reference };
     target.subject.upgrade = upgrade_pins(&target, broker);
     fit_to_brokers(&mut space, &target);
@@ -232,7 +233,6 @@ fn replace_pin(pins: &[String], against: &str, client: &ClientManifest) -> Vec<S
         name_of(pin) != name_of(against) && !is_same_client
     });
     replaced.push(against.to_owned());
-    server_config::select_old_files(&mut replaced);
     replaced
 }
 
@@ -261,7 +261,7 @@ fn side(
     }
     Ok(Side {
         label,
-        pins: request.overrides.clone(),
+        request: request.clone(),
         server_pin: server_pin.clone(),
         worker: worker.clone(),
         planner: Planner::new(loaded, workers, request)?,

@@ -64,7 +64,7 @@ pub(super) fn select(
     let plan_for = |version| {
         let side = target.side(version);
         let filters = vec![format!("broker({broker})")];
-        let request = Request { overrides: side.pins.clone(), filters, ..Request::default() };
+        let request = Request { filters, ..side.request.clone() };
         let runnable = planning::plan_validated(&suites.loaded, workers, request);
         runnable.map(|runnable| split(&runnable.plan, side))
     };

@@ -20,8 +20,8 @@ pub(super) const UPGRADE_FILE: &str = "upgrade.yaml";
 pub(super) struct Side {
     /// Such as `kafka-clients 4.3.1 on kafka 4.1.2`.
     pub(super) label: String,
-    /// The values of `--pin`.
-    pub(super) pins: Vec<String>,
+    /// The pins and the configuration files of its servers and its client.
+    pub(super) request: Request,
     pub(super) server_pin: String,
     /// The name of its worker's manifest.
     pub(super) worker: String,
@@ -96,8 +96,8 @@ impl Target {
     }
 
     fn run_command(&self, version: Version, paths: &[PathBuf], repeat: NonZeroU32) -> RunCommand {
-        let overrides = self.side(version).pins.clone();
-        self.workspace.run_command(paths, &Request { overrides, repeat, ..Request::default() })
+        let request = Request { repeat, ..self.side(version).request.clone() };
+        self.workspace.run_command(paths, &request)
     }
 
     /// Prints progress, which can quote a client's error.

@@ -5,23 +5,8 @@ use std::collections::BTreeMap;
 
 use super::{BROKER_CONTROL, MANUAL, need_of_cell, option_values};
 use crate::plan::server_features::feature_of_group_config;
-use crate::plan::{Plan, Request, Unit};
+use crate::plan::{Plan, Unit};
 use crate::suite::manifest::MissingCapability;
-
-/// One of the `overrides` of a `Request`.
-const IGNORE_VERSION: &str = "ackproof:features-of-cluster";
-
-impl Request {
-    /// Plans cells whatever features the broker's version has. [`mark_lacks`] must follow.
-    pub(crate) fn leave_features_to_cluster(&mut self) {
-        self.overrides.push(IGNORE_VERSION.to_owned());
-    }
-
-    /// Undoes [`Self::leave_features_to_cluster`], and returns whether it was called.
-    pub(in crate::plan) fn take_features_of_cluster(&mut self) -> bool {
-        self.overrides.extract_if(.., |value| value == IGNORE_VERSION).count() > 0
-    }
-}
 
 /// What a unit needs beyond a classic consumer group.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -119,7 +119,7 @@ fn the_cluster_decides_its_features_instead_of_its_version() {
         ("share-groups/release-and-reject", "share-groups/limit-without-dead-letters");
     assert_eq!(missing_capability(&share_plan(|_| ()), plain), Some("share_groups"));
 
-    let plan = share_plan(Request::leave_features_to_cluster);
+    let plan = share_plan(|request| request.asks_cluster_for_features = true);
     let needs = GroupNeeds::of(subject(&plan, limited)).unwrap();
     let lack = GroupLack::UnknownConfig("share.delivery.count.limit".to_owned());
     let plan = on_default_kafka(mark_lacks(plan, &BTreeMap::from([(needs, lack)])));

@@ -2,12 +2,9 @@
 //! suite in turn, and expects either an error or a different plan.
 
 use std::collections::BTreeSet;
-use std::num::NonZeroU32;
 use std::path::Path;
 
-use ackproof::internals::{
-    CAPABILITIES, FileKind, SubjectMode, WorkerManifest, load_manifest, schema,
-};
+use ackproof::internals::{CAPABILITIES, FileKind, WorkerManifest, load_manifest, schema};
 use ackproof::{Request, build_plan, load};
 use serde_json::{Value, json};
 
@@ -46,19 +43,9 @@ fn worker_with_every_capability() -> WorkerManifest {
 
 fn request() -> Request {
     Request {
-        profile: None,
         sets: vec!["new".to_owned()],
-        clients: Vec::new(),
-        producer: None,
-        publisher: None,
-        overrides: Vec::new(),
-        filters: Vec::new(),
-        subjects: SubjectMode::Scenarios,
-        seed: 1,
-        repeat: NonZeroU32::MIN,
-        shard: None,
-        without: Vec::new(),
         manifests: worker_with_every_capability().variants(),
+        ..Request::default()
     }
 }
 

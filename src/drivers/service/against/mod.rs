@@ -27,6 +27,7 @@ pub(crate) struct OldVersion {
     /// The values of `--against`.
     pub values: Vec<String>,
     pub pins: Vec<String>,
+    pub server_configs: Vec<String>,
     pub checkout: Option<Checkout>,
     pub image: Option<String>,
     /// The path of a cluster file.
@@ -111,7 +112,11 @@ impl ServiceTest {
 
     /// The old version's cluster or broker version replaces either of the new one.
     fn workspace_of(&self, old: &OldVersion) -> Result<Workspace, PlanError> {
-        let mut workspace = Workspace { pins: old.pins.clone(), ..self.workspace.clone() };
+        let mut workspace = Workspace {
+            pins: old.pins.clone(),
+            server_configs: old.server_configs.clone(),
+            ..self.workspace.clone()
+        };
         let broker = self.service.broker;
         let is_of_broker = |pin: &String| pin::is_of_broker(pin, broker);
         if let Some(path) = &old.cluster {
