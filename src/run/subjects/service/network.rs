@@ -181,6 +181,11 @@ impl Observer for ProcessObserver {
             known.during_events |= during_events;
             return;
         }
+        let may_hide_effect = during_events && !is_ignored;
+        let is_alike = |other: &&RefusedAddress| other.may_hide_effect() == may_hide_effect;
+        if state.refused.values().filter(is_alike).count() >= MAX_ADDRESSES {
+            return;
+        }
         let variables = self.variables_with(address);
         let mut shown = address.to_string();
         // A service can build a host's name from a message.
@@ -195,11 +200,7 @@ impl Observer for ProcessObserver {
             ignored: is_ignored,
             variables,
         };
-        let is_alike =
-            |other: &&RefusedAddress| other.may_hide_effect() == refusal.may_hide_effect();
-        if state.refused.values().filter(is_alike).count() < MAX_ADDRESSES {
-            state.refused.insert(key, refusal);
-        }
+        state.refused.insert(key, refusal);
     }
 
     fn note_own(&self, address: &Address) {
