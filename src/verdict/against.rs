@@ -46,6 +46,8 @@ pub(crate) struct Comparer<'a> {
     evidence: RunEvidence<'a>,
     /// A risk is not new if the old version shows it in any scenario.
     old_risks: Defects,
+    /// Otherwise the plan compares only outcomes.
+    compares_findings: bool,
 }
 
 fn is_problem_of_service(outcome: Outcome, cause: Option<Cause>) -> bool {
@@ -106,7 +108,8 @@ impl<'a> Comparer<'a> {
     ) -> Self {
         let old = trials.filter(|(cell, _)| matches!(cell.trial(), Trial::Old | Trial::OldAgain));
         let findings = old.flat_map(|(_, report)| &report.findings);
-        Self { evidence, old_risks: findings.filter_map(risk_of).collect() }
+        let compares_findings = evidence.plan.cells.iter().any(|cell| cell.compares_findings);
+        Self { evidence, old_risks: findings.filter_map(risk_of).collect(), compares_findings }
     }
 
     /// Whether a scenario's first trials differ, so that both versions must repeat it.
@@ -115,7 +118,7 @@ impl<'a> Comparer<'a> {
     }
 
     fn result_of(&self, (cell, report): Judged<'_>) -> TrialResult {
-        let defects = if self.evidence.plan.cells.iter().any(|one| one.compares_findings) {
+        let defects = if self.compares_findings {
             &defects::of_trial(self.evidence, &cell.subject, report) - &self.old_risks
         } else {
             Defects::new()
