@@ -1,8 +1,10 @@
 //! Polls for a condition until a deadline. A timeout names the condition and the last observation.
 
 use std::future::Future;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 /// Progress can extend a deadline to this multiple of its original limit.
 pub(crate) const MAX_DEADLINE_FACTOR: u32 = 3;
@@ -39,18 +41,18 @@ impl Deadline {
 
     pub(crate) fn note_progress(&self) {
         let extended = Instant::now() + self.extension - self.postponement();
-        let mut at = self.at.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut at = self.at.lock();
         *at = extended.clamp(*at, self.hard_limit());
     }
 
     /// The current expiry time.
     pub fn at(&self) -> Instant {
-        let at = *self.at.lock().unwrap_or_else(PoisonError::into_inner);
+        let at = *self.at.lock();
         at + self.postponement()
     }
 
     fn hard_limit(&self) -> Instant {
-        *self.hard_limit.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.hard_limit.lock()
     }
 
     /// Like progress, but the hard limit starts again too. Work that has a fixed number of
@@ -59,21 +61,21 @@ impl Deadline {
     pub(crate) fn note_milestone(&self) {
         let limit = self.extension * 2;
         let renewed = Instant::now() + limit * MAX_DEADLINE_FACTOR - self.postponement();
-        let mut hard_limit = self.hard_limit.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut hard_limit = self.hard_limit.lock();
         *hard_limit = renewed.max(*hard_limit);
         drop(hard_limit);
         self.note_progress();
     }
 
     fn postponement(&self) -> Duration {
-        *self.postponement.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.postponement.lock()
     }
 
     /// Gives back time that the work could not use, in total up to three times the limit.
     #[cfg(any(test, feature = "servers"))]
     pub(crate) fn postpone(&self, lost: Duration) {
         let limit = self.extension * 2;
-        let mut total = self.postponement.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut total = self.postponement.lock();
         *total = (*total + lost).min(limit * MAX_DEADLINE_FACTOR);
     }
 

@@ -5,8 +5,9 @@
 //! `DELETE /charges/EVENT` refunds the event's charge, and succeeds again if it is repeated.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
@@ -165,9 +166,7 @@ async fn serve_request(mut worker: TcpStream, charges: &Mutex<Charges>) -> std::
     let method = words.next().unwrap_or_default();
     let event = words.next().and_then(|path| path.strip_prefix("/charges/"));
     let status = match event {
-        Some(event) => {
-            charges.lock().unwrap_or_else(PoisonError::into_inner).handle(method, event, key)
-        }
+        Some(event) => charges.lock().handle(method, event, key),
         None => Some("404 Not Found"),
     };
     let Some(status) = status else {

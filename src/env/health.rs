@@ -2,9 +2,11 @@
 //! the subject.
 
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
+
+use parking_lot::Mutex;
 
 use crate::evidence::event::MIN_GAP_US;
 
@@ -41,7 +43,7 @@ impl HealthMonitor {
 
     /// The gaps that ended at or after `since`, in order.
     pub(crate) fn gaps_since(&self, since: Instant) -> Vec<TickGap> {
-        let gaps = self.gaps.lock().unwrap_or_else(PoisonError::into_inner);
+        let gaps = self.gaps.lock();
         gaps.iter().filter(|gap| gap.ended >= since).copied().collect()
     }
 }
@@ -55,7 +57,7 @@ fn record_gaps(gaps: &Weak<Mutex<Vec<TickGap>>>) {
         let length = now.duration_since(last_tick).saturating_sub(TICK_INTERVAL);
         if length >= MIN_GAP {
             let gap = TickGap { ended: now, length };
-            gaps.lock().unwrap_or_else(PoisonError::into_inner).push(gap);
+            gaps.lock().push(gap);
         }
         last_tick = now;
     }

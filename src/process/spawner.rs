@@ -6,9 +6,10 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak, mpsc};
+use std::sync::{Arc, OnceLock, Weak, mpsc};
 use std::{fmt, io, thread};
 
+use parking_lot::{Mutex, MutexGuard};
 use rustix::process::{
     Pid, PidfdFlags, Resource, Rlimit, Signal, getrlimit, pidfd_open, pidfd_send_signal, setrlimit,
 };
@@ -26,7 +27,7 @@ use crate::evidence::secrets::redact;
 const MAX_OPEN_FILES: u64 = 1 << 16;
 
 /// The names of the runner's own variables that no process inherits.
-static WITHHELD: parking_lot::Mutex<Vec<OsString>> = parking_lot::Mutex::new(Vec::new());
+static WITHHELD: Mutex<Vec<OsString>> = Mutex::new(Vec::new());
 
 /// Keeps the processes that start from now on from inheriting any variable with this secret. One
 /// that merely has the letters of a simple password, such as a path, is inherited.
@@ -162,7 +163,7 @@ impl Spawner {
     }
 
     fn templates(&self) -> MutexGuard<'_, BTreeMap<String, ContainerTemplate>> {
-        self.templates.lock().unwrap_or_else(PoisonError::into_inner)
+        self.templates.lock()
     }
 
     /// Starts the program in a container if it has an image, or else in a new process group.

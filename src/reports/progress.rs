@@ -6,10 +6,10 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal, Write};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::cell_progress::CellVerdict;
 use super::ci_log::{Syntax, escape_commands};
@@ -240,7 +240,7 @@ impl Progress {
     }
 
     fn lock(&self) -> MutexGuard<'_, ProgressOutput> {
-        self.output.lock().unwrap_or_else(PoisonError::into_inner)
+        self.output.lock()
     }
 }
 

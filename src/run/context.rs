@@ -6,10 +6,11 @@ mod auto_traits;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::JoinSet;
 
@@ -123,7 +124,7 @@ impl UnitContext {
     }
 
     pub(super) fn lock_processes(&self) -> MutexGuard<'_, BTreeMap<Process, Arc<LiveWorker>>> {
-        self.live.lock().unwrap_or_else(PoisonError::into_inner)
+        self.live.lock()
     }
 
     pub(super) fn effect_sources(&self) -> Vec<Box<dyn EffectSource + '_>> {
@@ -213,7 +214,7 @@ impl UnitContext {
         F: Future<Output = ()> + Send + 'static,
     {
         let future = self.until_unit_ends(Box::pin(task(Arc::clone(self))));
-        self.strikes.lock().unwrap_or_else(PoisonError::into_inner).spawn(future);
+        self.strikes.lock().spawn(future);
     }
 
     /// Cancels work that holds the context, because a run cannot end while a context is alive.
@@ -230,7 +231,7 @@ impl UnitContext {
     /// Aborts the background tasks, which would otherwise keep the context alive forever.
     pub(crate) fn abort_tasks(&self) {
         self.progress().has_ended.send_replace(true);
-        drop(std::mem::take(&mut *self.strikes.lock().unwrap_or_else(PoisonError::into_inner)));
+        drop(std::mem::take(&mut *self.strikes.lock()));
     }
 
     /// Records how many connections of each worker go through a proxy, and which ones do not.

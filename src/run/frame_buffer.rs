@@ -2,7 +2,8 @@
 //! the history. The buffer is bounded and drops old frames, so it never blocks a connection.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::evidence::event::ObservedFrame;
 use crate::evidence::recorder::RecordedTrigger;
@@ -30,7 +31,7 @@ struct State {
 impl FrameBuffer {
     /// Sets the frame's `seen_us` under the lock, so that the frames stay sorted by time.
     pub(crate) fn push(&self, now_us: impl Fn() -> u64, frame: ObservedFrame) {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         state.event_count += frame.events.len();
         state.frames.push_back(ObservedFrame { seen_us: now_us(), ..frame });
         while state.event_count > MAX_BUFFERED_EVENTS
@@ -43,7 +44,7 @@ impl FrameBuffer {
 
     /// The frames around these triggers, in the order in which they were seen.
     pub(crate) fn around_triggers(&self, triggers: &[RecordedTrigger]) -> Vec<ObservedFrame> {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         let too_old = triggers.partition_point(|trigger| trigger.at_us < state.dropped_us);
         select(state.frames.make_contiguous(), &triggers[too_old..])
     }

@@ -9,7 +9,7 @@ struct SharedBuffer(Arc<Mutex<Vec<u8>>>);
 
 impl Write for SharedBuffer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().expect("an unpoisoned buffer").extend_from_slice(bytes);
+        self.0.lock().extend_from_slice(bytes);
         Ok(bytes.len())
     }
     fn flush(&mut self) -> io::Result<()> {
@@ -26,7 +26,7 @@ fn output_of(create: fn(Box<dyn Write + Send>) -> Progress, events: &[ProgressEv
     let progress = create(Box::new(buffer.clone()));
     events.iter().for_each(|event| progress.show(event));
     progress.finish();
-    let bytes = buffer.0.lock().expect("an unpoisoned buffer").clone();
+    let bytes = buffer.0.lock().clone();
     String::from_utf8(bytes).expect("UTF-8")
 }
 

@@ -8,7 +8,8 @@ mod fields;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 pub(crate) use self::fields::json_fields;
 use self::fields::{Fields, id_field, unique_ids};
@@ -67,7 +68,7 @@ fn claim(owners: &mut BTreeMap<String, Option<u32>>, id: String, ordinal: u32) {
 
 impl GeneratedIds {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Marks the ids in these bytes as no event's, because a request or the set-up supplies them.

@@ -1,6 +1,8 @@
 //! Back-pressure on a worker that writes messages faster than the runner records them.
 
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 const OUTSTANDING_MAX: u32 = 4;
 
@@ -29,8 +31,9 @@ impl State {
 impl CreditPool {
     /// Blocks while too many are outstanding.
     pub(super) fn acquire(&self) -> Credit {
-        let state = self.changed.wait_while(self.lock(), |state| state.is_exhausted());
-        state.unwrap_or_else(PoisonError::into_inner).outstanding += 1;
+        let mut state = self.lock();
+        self.changed.wait_while(&mut state, |state| state.is_exhausted());
+        state.outstanding += 1;
         Credit(self.clone())
     }
 
@@ -41,7 +44,7 @@ impl CreditPool {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 
