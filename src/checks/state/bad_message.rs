@@ -90,8 +90,9 @@ impl<'a> BadMessage<'a> {
             history.events().any(|event| matches!(event, Event::StillPolling { .. }))
         };
         let tables: Vec<Table> = recorded_tables(history).cloned().collect();
-        let waits_unseen =
-            may_wait_unseen && !events.is_empty() && spec.lacks_writes(&tables, &histories[1..]);
+        let waits_unseen = may_wait_unseen
+            && !events.is_empty()
+            && spec.lacks_unmerged_writes(&tables, &histories[1..]);
         let has_queue = has_internal_queue(history);
         let standstill = spec
             .standstill(history)

@@ -32,6 +32,8 @@ pub(crate) struct Batching {
     pub(crate) dependences: Vec<(String, Dependence)>,
     /// The tables that get another number of writes in a burst.
     uncounted: Vec<String>,
+    /// The tables that got fewer writes in the burst, whatever their rows were.
+    with_saved_writes: Vec<String>,
     /// By the label of a table, the columns that grow with each batch. They are left out, but only
     /// the user can accept that.
     version_columns: BTreeMap<String, BTreeSet<String>>,
@@ -99,6 +101,9 @@ impl StateSpec {
                 let mask = ColumnMask::of(first, second, &self.ignore);
                 batching.noise.insert(label.clone(), mask.columns().cloned().collect());
             }
+            if versions.table.writes < first.writes {
+                batching.with_saved_writes.push(label.clone());
+            }
             if actual.writes != first.writes && versions.is_same {
                 batching.uncounted.push(label.clone());
             }
@@ -128,6 +133,12 @@ impl Batching {
 
     pub(super) fn varies_writes(&self, table: &Table) -> bool {
         self.uncounted.contains(&table.label())
+    }
+
+    /// Whether a service that has finished may have written the table less often than in a serial
+    /// run.
+    pub(super) fn may_save_writes(&self, table: &Table) -> bool {
+        self.varies_writes(table) || self.with_saved_writes.contains(&table.label())
     }
 
     pub(super) fn leaves_out(&self, table: &Table) -> bool {

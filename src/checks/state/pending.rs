@@ -266,16 +266,32 @@ fn describe_polling(history: &History) -> Option<String> {
     })
 }
 
+fn lacks_writes_in(
+    actual: &[Table],
+    references: &[&History],
+    is_counted: impl Fn(&Table) -> bool,
+) -> bool {
+    let wrote_more = |reference: &&History| {
+        recorded_tables(reference).filter(|table| is_counted(table)).any(|expected| {
+            let table = actual.iter().find(|table| table.label() == expected.label());
+            table.map_or(0, |table| table.writes) < expected.writes
+        })
+    };
+    !references.is_empty() && references.iter().all(wrote_more)
+}
+
 impl StateSpec {
     /// Whether a judged table has had fewer writes than in every fault-free run.
     pub(crate) fn lacks_writes(&self, actual: &[Table], references: &[&History]) -> bool {
-        let wrote_more = |reference: &&History| {
-            recorded_tables(reference).filter(|table| self.judges(table)).any(|expected| {
-                let table = actual.iter().find(|table| table.label() == expected.label());
-                table.map_or(0, |table| table.writes) < expected.writes
-            })
-        };
-        !references.is_empty() && references.iter().all(wrote_more)
+        lacks_writes_in(actual, references, |table| self.judges(table))
+    }
+
+    /// The same, in a table whose writes batching does not merge. Only that is evidence of
+    /// unfinished work, and not just a reason to wait.
+    pub(super) fn lacks_unmerged_writes(&self, actual: &[Table], references: &[&History]) -> bool {
+        lacks_writes_in(actual, references, |table| {
+            self.judges(table) && !self.learned.batching.may_save_writes(table)
+        })
     }
 
     /// Work is missing if a judged table differs, and writes are missing or a row is unfinished.

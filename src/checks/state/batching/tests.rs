@@ -214,3 +214,18 @@ fn versioned_snapshots_are_compared_by_the_last_one_of_each_key() {
         spec.ignore.push(String::from("t.v"));
     }
 }
+
+#[test]
+fn writes_that_a_burst_merges_are_no_evidence_of_unfinished_work() {
+    let totals = |writes| Table { writes, ..owned("totals", "key=k-1 sum=204 by=13") };
+    let serial = history(&[totals(3)]);
+    let after_burst_with = |writes| {
+        let burst = history(&[totals(writes)]);
+        let spec = StateSpec::default().learn_from(&Burst::of(&burst, [&serial; 2], true));
+        let run = [totals(2), owned("payments", PAYMENTS)];
+        assert!(spec.lacks_writes(&run, &[&serial]));
+        spec.lacks_unmerged_writes(&run, &[&serial])
+    };
+    assert!(after_burst_with(3));
+    assert!(!after_burst_with(1));
+}
