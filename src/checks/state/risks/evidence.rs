@@ -70,6 +70,9 @@ pub(crate) enum Evidence {
         refusal: Refusal,
         place: Option<String>,
         events: BTreeSet<String>,
+        /// The service then wrote a table that other events write too. The row can be a mere marker,
+        /// or have a status that records the refusal.
+        has_later_write: bool,
     },
     LostInCrash {
         events: BTreeSet<String>,
@@ -187,6 +190,12 @@ impl fmt::Display for Evidence {
                 f,
                 "a request to `{endpoint}` for {} repeated an idempotency key with another body",
                 ids_or(events, "an event")
+            ),
+            Self::Discarded { refusal, events, has_later_write: true, .. } => write!(
+                f,
+                "the service got {refusal} for {}, and then wrote only tables that other events \
+                 write too, which is right only if they record the refusal",
+                format_ids(events)
             ),
             Self::Discarded { refusal, events, .. } => write!(
                 f,

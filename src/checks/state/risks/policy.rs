@@ -173,17 +173,16 @@ impl StateSpec {
         if missing.is_empty() {
             return (Consequence::Allowed, used);
         }
-        // An unparsable message that vanishes is no valid event.
-        let concerns_valid_event = !matches!(evidence, Evidence::Vanished { .. });
-        let consequence = if self.defaults.fail.contains(&risk) && concerns_valid_event {
-            Consequence::Fails
-        } else if self.denies(risk) {
-            Consequence::Denied
-        } else if self.defaults.ask.contains(&risk) {
-            Consequence::Asks
-        } else {
-            Consequence::Reported
+        let by_default = match evidence {
+            // An unparsable message that vanishes is no valid event.
+            Evidence::Vanished { .. } => Consequence::Reported,
+            Evidence::Discarded { has_later_write: true, .. } => Consequence::Asks,
+            _ if self.defaults.fail.contains(&risk) => Consequence::Fails,
+            _ if self.defaults.ask.contains(&risk) => Consequence::Asks,
+            _ => Consequence::Reported,
         };
+        let is_denied = by_default != Consequence::Fails && self.denies(risk);
+        let consequence = if is_denied { Consequence::Denied } else { by_default };
         (consequence, missing)
     }
 }
@@ -238,6 +237,7 @@ impl fmt::Display for AllowEntry {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checks::state::warnings::Refusal;
 
     fn spec(deny: &[Risk], allow: &[&str]) -> StateSpec {
         StateSpec {
@@ -286,6 +286,17 @@ mod tests {
         let consequence = |deny: &[Risk]| spec(deny, &[]).weigh(Risk::Malformed, &evidence).0;
         assert_eq!(consequence(&[]), Consequence::Reported);
         assert_eq!(consequence(&[Risk::Malformed]), Consequence::Denied);
+    }
+
+    #[test]
+    fn a_refused_write_asks_if_a_later_write_may_record_it() {
+        let consequence = |has_later_write| {
+            let refusal = Refusal::Sql { state: String::from("23514") };
+            let events = BTreeSet::new();
+            let evidence = Evidence::Discarded { refusal, place: None, events, has_later_write };
+            spec(&[], &[]).weigh(Risk::RefusedWrite, &evidence).0
+        };
+        assert_eq!([false, true].map(consequence), [Consequence::Fails, Consequence::Asks]);
     }
 
     #[test]

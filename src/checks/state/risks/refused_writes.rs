@@ -30,29 +30,53 @@ pub(crate) fn assess(history: &History) -> Vec<Assessment> {
     }
     let acknowledged = &acknowledged_events(history) & &history.event_ids(EventSet::Healthy);
     let with_effects = events_with_effects(history);
-    let mut by_place: BTreeMap<Option<String>, (Refusal, BTreeSet<String>)> = BTreeMap::new();
+    let unrefused =
+        Vec::from_iter(acknowledged.iter().filter(|id| !refused_events.contains_key(id)));
+    let mut by_place: BTreeMap<(Option<String>, bool), (Refusal, BTreeSet<String>)> =
+        BTreeMap::new();
     for (event, refused) in refused_events {
         // A correct service also provokes a unique violation with a redelivered event.
         let may_be_copy = refused.first.is_routine() && history.delivery_times(event).len() > 1;
-        let is_handled = writes(history)
-            .any(|write| times_of(write, event).iter().any(|at_us| *at_us > refused.last_us));
-        if !acknowledged.contains(event) || may_be_copy || is_handled {
+        if !acknowledged.contains(event) || may_be_copy {
             continue;
         }
         let place = refused_place(history, event, &refused);
-        // An earlier effect, such as an inbox row, does not replace the refused one.
-        let is_half_done = place.is_some()
-            && !refused.first.is_routine()
-            && is_last_request(history, event, &refused);
-        if !with_effects.contains(event) || is_half_done {
-            let (_, events) = by_place.entry(place).or_insert((refused.first, BTreeSet::new()));
+        let lacks_own_write = place.is_some() && !refused.first.is_routine();
+        let is_later = |write: &&TracedRequest| {
+            times_of(write, event).iter().any(|at_us| *at_us > refused.last_us)
+        };
+        let later_writes = Vec::from_iter(writes(history).filter(is_later));
+        let has_later_write = !later_writes.is_empty();
+        let is_discarded = if has_later_write {
+            // Neither a retry nor a record of its own, but a write such as that of an inbox row.
+            let is_usual = |write: &&TracedRequest| {
+                write.written_table != place && is_usual_write(history, write, &unrefused)
+            };
+            lacks_own_write && later_writes.iter().all(is_usual)
+        } else {
+            // An earlier effect, such as an inbox row, does not replace the refused one.
+            !with_effects.contains(event)
+                || lacks_own_write && is_last_request(history, event, &refused)
+        };
+        if is_discarded {
+            let entry = by_place.entry((place, has_later_write));
+            let (_, events) = entry.or_insert((refused.first, BTreeSet::new()));
             events.insert(event.clone());
         }
     }
-    let observations = by_place.into_iter().map(|(place, (refusal, events))| {
-        Assessment::Observed(Evidence::Discarded { refusal, place, events })
+    let observations = by_place.into_iter().map(|((place, has_later_write), (refusal, events))| {
+        Assessment::Observed(Evidence::Discarded { refusal, place, events, has_later_write })
     });
     observations.collect()
+}
+
+/// Whether it writes a table that the events without a refusal write too. If there are none of
+/// those, any table can be such a one.
+fn is_usual_write(history: &History, write: &TracedRequest, unrefused: &[&String]) -> bool {
+    let mut of_table = writes(history).filter(|other| other.written_table == write.written_table);
+    let is_for_unrefused =
+        |other: &TracedRequest| unrefused.iter().any(|event| !times_of(other, event).is_empty());
+    write.written_table.is_some() && (unrefused.is_empty() || of_table.any(is_for_unrefused))
 }
 
 fn refusals_by_event(history: &History) -> BTreeMap<&String, Refused> {
@@ -160,7 +184,9 @@ mod tests {
             "first_us": 20, "last_us": 20,
         });
         let mut records = vec![insert("inbox", 5), insert("payments", 10), payments(rows)];
-        records.extend([(90, json!({"traced": error})), offset(next_offset)]);
+        let mut other_event = insert("inbox", 1);
+        other_event.1["requested"]["times_by_event"] = json!({"e-0001": [1]});
+        records.extend([other_event, (90, json!({"traced": error})), offset(next_offset)]);
         records.extend(later.map(|table| insert(table, 30)));
         let mut places = Vec::new();
         for assessment in assess(&history(3, &records)) {
@@ -177,6 +203,13 @@ mod tests {
         assert_eq!(losses("23505", OTHERS_PAID, 4, None), ["payments"]);
         assert!(losses("23514", OTHERS_PAID, 4, Some("rejected")).is_empty());
         assert!(losses("23514", OTHERS_PAID, 1, None).is_empty());
+    }
+
+    #[test]
+    fn a_later_write_that_every_event_has_need_not_record_the_refusal() {
+        assert_eq!(losses("23514", OTHERS_PAID, 4, Some("inbox")), ["payments"]);
+        assert!(losses("23505", OTHERS_PAID, 4, Some("inbox")).is_empty());
+        assert!(losses("23514", ALL_PAID, 4, Some("payments")).is_empty());
     }
 
     #[test]
