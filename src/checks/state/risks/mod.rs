@@ -77,8 +77,7 @@ enum Risk {
     RefusedWrite => "refused-write",
     /// Without a fault, the service crashes at an event, and acknowledges it without any effect.
     CrashLoss => "crash-loss",
-    /// Without a fault, an event is acknowledged without any effect, unlike the other events or
-    /// after a failed request.
+    /// Without a fault, an event is acknowledged without any effect, unlike other events.
     NoEffect => "no-effect",
     /// A fault changes Redis keys that expire like those of a cache or a rate limit.
     ExpiringKeys => "expiring-keys",

@@ -7,7 +7,9 @@ use super::{Assessment, Evidence, refused_writes};
 use crate::checks::state::bad_message::{acknowledged_events, events_with_effects};
 use crate::checks::state::{footprints, recorded_tables, unfinished_reason, warnings};
 use crate::evidence::History;
+use crate::evidence::event::Event;
 use crate::evidence::event::table::events_in;
+use crate::evidence::event::trace::{TracedAction, TracedStep};
 use crate::names::EventSet;
 use crate::names::setting_names::SettingNames;
 
@@ -21,8 +23,8 @@ pub(crate) struct SkippedEvents {
 }
 
 impl SkippedEvents {
-    /// `are_alike` is whether all events come from one template. Otherwise the service may handle
-    /// only some kinds of event, so a skipped one counts only after a crash or a failed request.
+    /// `are_alike` is whether all events come from one template. A missing id then shows a skipped
+    /// event even if it did not run alone.
     pub(crate) fn of(history: &History, are_alike: bool) -> Self {
         if unfinished_reason(history, SettingNames::KEYS).is_some() {
             return Self::default();
@@ -49,7 +51,8 @@ impl SkippedEvents {
             skipped.into_iter().partition(has_crashed_at);
         if !(are_alike && stores_ids) {
             let with_failed_request = warnings::refusals(history).map(|warning| warning.events());
-            unexplained = &unexplained & &with_failed_request.unwrap_or_default();
+            let evident = &acknowledged_alone(history) | &with_failed_request.unwrap_or_default();
+            unexplained = &unexplained & &evident;
         }
         Self { in_crash, unexplained }
     }
@@ -68,6 +71,25 @@ fn assess(
     evidence: fn(BTreeSet<String>) -> Evidence,
 ) -> Vec<Assessment> {
     Vec::from_iter((!events.is_empty()).then(|| Assessment::Observed(evidence(events.clone()))))
+}
+
+/// The events that were acknowledged before the next was published, so that no buffer holds them.
+/// Empty if no event has a write, because the effects are then not observed at all.
+fn acknowledged_alone(history: &History) -> BTreeSet<String> {
+    if footprints::of(history).all(|footprint| footprint.tables.is_empty()) {
+        return BTreeSet::new();
+    }
+    let acks = history.events().filter_map(|event| match event {
+        Event::Traced(step)
+            if matches!(step.action, TracedAction::Ack | TracedAction::OffsetCommit) =>
+        {
+            Some(step)
+        }
+        _ => None,
+    });
+    let is_in_footprint =
+        |ack: &&TracedStep| footprints::event_at(history, ack.first_us) == Some(&ack.event);
+    acks.filter(is_in_footprint).map(|ack| ack.event.clone()).collect()
 }
 
 /// The events that a later one of their key replaces, if the service keeps only the latest ones. It
@@ -135,6 +157,24 @@ mod tests {
         assert_eq!(classify(&records, false), (false, false));
         records.push(failed_lookup());
         assert_eq!(classify(&records, false), (false, true));
+    }
+
+    #[test]
+    fn a_sample_without_an_effect_counts_unless_it_may_have_waited_in_a_buffer() {
+        let with_ack_at = |at_us: u64| {
+            let ack = json!({
+                "event": "e-0002", "process": {"worker": "consumer", "incarnation": 1},
+                "action": "offset_commit", "count": 1, "first_us": at_us, "last_us": at_us,
+            });
+            let mut next = footprint(&["payments"]);
+            next.1["footprint"]["event"] = json!("e-0003");
+            next.1["footprint"]["began_us"] = json!(3_000_000);
+            next.1["footprint"]["ended_us"] = json!(4_000_000);
+            let ack = (90, json!({"traced": ack}));
+            classify(&[payments(OTHERS_PAID), footprint(&[]), next, ack, offset(4)], false)
+        };
+        assert_eq!(with_ack_at(1_000_000), (false, true));
+        assert_eq!(with_ack_at(3_500_000), (false, false));
     }
 
     #[test]
