@@ -14,6 +14,11 @@ pub(crate) struct Advice {
     pub(crate) fix: &'static str,
 }
 
+const IDLE_EXIT: Advice = Advice {
+    headline: "the service exits when no event arrives for a while",
+    fix: "Poll again after an empty poll. If the service is meant to exit, make sure that \
+        it is also started again after exit code 0.",
+};
 const READ_UNCOMMITTED: Advice = Advice {
     headline: "the consumer also reads aborted transactions",
     fix: "Set `isolation.level=read_committed`, unless no producer of the topic uses transactions.",
@@ -112,11 +117,7 @@ pub(crate) fn advice(risk: Risk) -> Advice {
             fix: "A saga or SKIP LOCKED does this by design. Otherwise an update can be lost: \
                 read, decide and write in one transaction, and lock the shared rows.",
         },
-        Risk::IdleExit => Advice {
-            headline: "the service exits when no event arrives for a while",
-            fix: "Poll again after an empty poll. If the service is meant to exit, make sure that \
-                it is also started again after exit code 0.",
-        },
+        Risk::IdleExit => IDLE_EXIT,
         Risk::ReadUncommitted => READ_UNCOMMITTED,
         Risk::StartLatest => START_LATEST,
         Risk::LeaderAck => LEADER_ACK,

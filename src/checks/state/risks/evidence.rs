@@ -1,7 +1,6 @@
 //! The observations that show a risk, and their sentences.
 
 use std::collections::BTreeSet;
-use std::fmt;
 
 use crate::checks::format_ids;
 use crate::checks::state::standstill::Standstill;
@@ -9,80 +8,75 @@ use crate::checks::state::warnings::Refusal;
 use crate::names::interaction::Interaction;
 
 /// The observation that shows a risk. It has none of the user's values.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Evidence {
-    Stopped {
-        standstill: Standstill,
-        waiting: BTreeSet<String>,
-    },
-    Vanished {
-        event: String,
-    },
-    Blocked {
-        request: Interaction,
-        event: String,
-        lasted_s: u64,
-        waiting: BTreeSet<String>,
-    },
-    KeptWaiting {
-        request: Interaction,
-        waited_s: u64,
-    },
-    Repeated {
-        event: String,
-        held_s: u64,
-    },
-    Exited {
-        worker: String,
-    },
-    Configured {
-        worker: String,
-        setting: &'static str,
-    },
-    Interleaved {
-        events: BTreeSet<String>,
-        columns: BTreeSet<String>,
-        tables: BTreeSet<String>,
-    },
-    Overtaken {
-        place: String,
-        earlier: String,
-        later: String,
-    },
-    Coalesced {
-        table: String,
-    },
-    AlwaysCopied {
-        topic: String,
-    },
+    #[error(
+        "the service {}, and did not finish {}",
+        describe_standstill(.standstill), format_ids(.waiting)
+    )]
+    Stopped { standstill: Standstill, waiting: BTreeSet<String> },
+    #[error("the unparsable message {event} was acknowledged, but is not in the DLQ")]
+    Vanished { event: String },
+    #[error(
+        "{request} failed only for {event}, for {lasted_s} s, and events of other keys waited: {}",
+        format_ids(.waiting)
+    )]
+    Blocked { request: Interaction, event: String, lasted_s: u64, waiting: BTreeSet<String> },
+    #[error("`{}` still waited for the response to {request} after {waited_s} s", .request.worker)]
+    KeptWaiting { request: Interaction, waited_s: u64 },
+    #[error("two attempts at {event} took {held_s} s each, and it was redelivered after both")]
+    Repeated { event: String, held_s: u64 },
+    #[error("`{worker}` exited with code 0 without any fault, and was started again")]
+    Exited { worker: String },
+    #[error("`{worker}` uses {setting}")]
+    Configured { worker: String, setting: &'static str },
+    #[error(
+        "{} overlapped, and neither of their orders gives the same {}",
+        format_ids(.events), format_ids(.columns)
+    )]
+    Interleaved { events: BTreeSet<String>, columns: BTreeSet<String>, tables: BTreeSet<String> },
+    #[error("{later} reached {place} before {earlier}, an earlier event of its key")]
+    Overtaken { place: String, earlier: String, later: String },
+    #[error("in a burst, {table} lacks earlier messages of a key, without any fault")]
+    Coalesced { table: String },
+    #[error("{topic} has identical copies for every event, without any fault")]
+    AlwaysCopied { topic: String },
     /// Without a column that has a `new_id`, the producer is transactional.
-    Copied {
-        topic: String,
-        events: BTreeSet<String>,
-        new_id: Option<String>,
-    },
-    ChangedBody {
-        endpoint: String,
-        events: BTreeSet<String>,
-    },
+    #[error(
+        "{topic} has a copy of the message for {}, {}",
+        name_events(.events), describe_copy(.new_id.as_deref())
+    )]
+    Copied { topic: String, events: BTreeSet<String>, new_id: Option<String> },
+    #[error(
+        "a request to `{endpoint}` for {} repeated an idempotency key with another body",
+        name_events(.events)
+    )]
+    ChangedBody { endpoint: String, events: BTreeSet<String> },
     /// The `place` is the table or endpoint of the refused write, if that is known.
+    #[error(
+        "the service got {refusal} for {}, {}",
+        format_ids(.events), describe_reaction(*.has_later_write)
+    )]
     Discarded {
         refusal: Refusal,
         place: Option<String>,
         events: BTreeSet<String>,
-        /// The service then wrote a table that other events write too. The row can be a mere marker,
-        /// or have a status that records the refusal.
+        /// The service then wrote a table that other events write too. The row can be a mere
+        /// marker, or have a status that records the refusal.
         has_later_write: bool,
     },
-    LostInCrash {
-        events: BTreeSet<String>,
-    },
-    WithoutEffect {
-        events: BTreeSet<String>,
-    },
-    ChangedKeys {
-        table: String,
-    },
+    #[error("the service crashed at {}, and sent the ACK without any effect", format_ids(.events))]
+    LostInCrash { events: BTreeSet<String> },
+    #[error(
+        "without any fault, the service acknowledged {} without an effect",
+        format_ids(.events)
+    )]
+    WithoutEffect { events: BTreeSet<String> },
+    #[error(
+        "{table} ends with other keys or values than without faults, which is right only for a \
+         cache or a rate limit"
+    )]
+    ChangedKeys { table: String },
 }
 
 impl Evidence {
@@ -123,11 +117,11 @@ impl Evidence {
     }
 }
 
-fn ids_or(events: &BTreeSet<String>, otherwise: &str) -> String {
-    if events.is_empty() { otherwise.to_owned() } else { format_ids(events) }
+fn name_events(events: &BTreeSet<String>) -> String {
+    if events.is_empty() { String::from("an event") } else { format_ids(events) }
 }
 
-fn describe_standstill(standstill: Standstill) -> String {
+fn describe_standstill(standstill: &Standstill) -> String {
     match standstill {
         Standstill::CrashLoop { exits } => format!("exited {exits} times in a row"),
         Standstill::RedeliveryLoop => String::from("was in a redelivery loop"),
@@ -135,94 +129,18 @@ fn describe_standstill(standstill: Standstill) -> String {
     }
 }
 
-impl fmt::Display for Evidence {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Stopped { standstill, waiting } => {
-                let reaction = describe_standstill(*standstill);
-                write!(f, "the service {reaction}, and did not finish {}", format_ids(waiting))
-            }
-            Self::Vanished { event } => {
-                write!(f, "the unparsable message {event} was acknowledged, but is not in the DLQ")
-            }
-            Self::Blocked { request, event, lasted_s, waiting } => write!(
-                f,
-                "{request} failed only for {event}, for {lasted_s} s, and events of other keys \
-                 waited: {}",
-                format_ids(waiting)
-            ),
-            Self::KeptWaiting { request, waited_s } => write!(
-                f,
-                "`{}` still waited for the response to {request} after {waited_s} s",
-                request.worker
-            ),
-            Self::Repeated { event, held_s } => write!(
-                f,
-                "two attempts at {event} took {held_s} s each, and it was redelivered after both"
-            ),
-            Self::Exited { worker } => {
-                write!(f, "`{worker}` exited with code 0 without any fault, and was started again")
-            }
-            Self::Configured { worker, setting } => write!(f, "`{worker}` uses {setting}"),
-            Self::Interleaved { events, columns, .. } => write!(
-                f,
-                "{} overlapped, and neither of their orders gives the same {}",
-                format_ids(events),
-                format_ids(columns)
-            ),
-            Self::Overtaken { place, earlier, later } => {
-                write!(f, "{later} reached {place} before {earlier}, an earlier event of its key")
-            }
-            Self::Coalesced { table } => {
-                write!(f, "in a burst, {table} lacks earlier messages of a key, without any fault")
-            }
-            Self::AlwaysCopied { topic } => {
-                write!(f, "{topic} has identical copies for every event, without any fault")
-            }
-            Self::Copied { topic, events, new_id } => {
-                write!(f, "{topic} has a copy of the message for {}", ids_or(events, "an event"))?;
-                match new_id {
-                    Some(column) => write!(f, ", with another `{column}`"),
-                    None => f.write_str(", although the producer is transactional"),
-                }
-            }
-            Self::ChangedBody { endpoint, events } => write!(
-                f,
-                "a request to `{endpoint}` for {} repeated an idempotency key with another body",
-                ids_or(events, "an event")
-            ),
-            Self::Discarded { refusal, events, has_later_write: true, .. } => write!(
-                f,
-                "the service got {refusal} for {}, and then wrote only tables that other events \
-                 write too, which is right only if they record the refusal",
-                format_ids(events)
-            ),
-            Self::Discarded { refusal, events, .. } => write!(
-                f,
-                "the service got {refusal} for {}, wrote nothing more, and sent the ACK",
-                format_ids(events)
-            ),
-            Self::LostInCrash { events } => {
-                write!(
-                    f,
-                    "the service crashed at {}, and sent the ACK without any effect",
-                    format_ids(events)
-                )
-            }
-            Self::WithoutEffect { events } => {
-                write!(
-                    f,
-                    "without any fault, the service acknowledged {} without an effect",
-                    format_ids(events)
-                )
-            }
-            Self::ChangedKeys { table } => {
-                write!(
-                    f,
-                    "{table} ends with other keys or values than without faults, which is right only \
-                 for a cache or a rate limit"
-                )
-            }
-        }
+fn describe_copy(new_id: Option<&str>) -> String {
+    match new_id {
+        Some(column) => format!("with another `{column}`"),
+        None => String::from("although the producer is transactional"),
+    }
+}
+
+fn describe_reaction(has_later_write: bool) -> &'static str {
+    if has_later_write {
+        "and then wrote only tables that other events write too, which is right only if they \
+         record the refusal"
+    } else {
+        "wrote nothing more, and sent the ACK"
     }
 }
