@@ -216,9 +216,11 @@ pub enum EventSet {
     /// All events in the workload.
     All,
     /// Events affected by a fault in this unit.
-    Struck,
+    #[serde(rename = "struck")]
+    Affected,
     /// Events not affected by any fault.
-    Unstruck,
+    #[serde(rename = "unstruck")]
+    Unaffected,
     /// Events listed in `workload.poison`, whether or not a handler fails on them.
     Poison,
     /// Events not listed in `workload.poison`.
@@ -240,7 +242,8 @@ pub enum EvidenceSource {
     Claimed,
     /// Read from audit tables in the effects database, which workers cannot write to.
     /// Reports for people print it as `database`.
-    Ledger,
+    #[serde(rename = "ledger")]
+    Database,
     /// Read directly from the broker.
     Broker,
     /// Observed in the network traffic between a worker and a server.

@@ -228,7 +228,8 @@ pub struct CellReport {
     pub hazard_shown: Option<String>,
     pub unsupported: Option<MissingCapability>,
     /// The lost, duplicated and reordered events.
-    pub marks: EventAnomalies,
+    #[serde(rename = "marks")]
+    pub anomalies: EventAnomalies,
     pub duration_ms: u64,
     pub counts: Counts,
     pub ages: Durations,
@@ -246,8 +247,8 @@ pub struct CellReport {
     pub waits: Vec<(String, u64)>,
     pub histories: Vec<HistoryRef>,
     /// The timeline of the subject's events.
-    #[serde(default)]
-    pub course: Timeline,
+    #[serde(rename = "course", default)]
+    pub timeline: Timeline,
     /// The command that runs this cell again.
     pub reproduce: String,
     #[serde(skip)]
@@ -277,7 +278,8 @@ pub struct RateReport {
 pub struct EventAnomalies {
     pub lost: BTreeSet<String>,
     /// Events with more than one effect.
-    pub doubled: BTreeSet<String>,
+    #[serde(rename = "doubled")]
+    pub duplicated: BTreeSet<String>,
     pub reordered: BTreeSet<String>,
 }
 

@@ -48,11 +48,11 @@ impl ProxyHooks for PassiveObserver {
         ["ProduceResponse", "SendReceipt"].map(String::from).into()
     }
 
-    fn strike(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<FrameInjection> {
+    fn injection_for(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<FrameInjection> {
         None
     }
 
-    fn struck(&self, _: FrameInjection, _: &Process, _: &Frame, _: u32) {}
+    fn injected(&self, _: FrameInjection, _: &Process, _: &Frame, _: u32) {}
 }
 
 async fn serve(server: &str, port: &str, mode: &str) -> Result<(), BoxError> {

@@ -20,7 +20,7 @@ pub struct AgreesSpec {}
 impl Check for AgreesSpec {
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = String::from("every key in the read model to match its latest effect");
-        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Database);
         if !final_reads_done(history) {
             return tally.finish_undecided(Missing::AuditTable);
         }

@@ -30,7 +30,7 @@ impl Check for AnnouncedSpec {
              any outbox row in the same transaction",
             self.of
         );
-        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Database);
         if !final_reads_done(history)
             || history.log_entries(TopicRole::Source, ReadKind::Final).is_none()
         {

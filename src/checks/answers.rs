@@ -24,7 +24,7 @@ pub struct AnswersSpec {
 impl Check for AnswersSpec {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("a stored result for each event (set `{}`)", self.of);
-        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Database);
         if !final_reads_done(history) {
             return tally.finish_undecided("the inbox was not fully read");
         }

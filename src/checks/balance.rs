@@ -24,7 +24,7 @@ pub struct BalanceSpec {
 impl Check for BalanceSpec {
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = format!("no key's running balance below {}", self.never_below);
-        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Database);
         if !final_reads_done(history) {
             return tally.finish_undecided(Missing::AuditTable);
         }

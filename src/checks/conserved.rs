@@ -25,7 +25,7 @@ impl Check for ConservedSpec {
         } else {
             "every published event accounted for, with at most 1 effect, per group or subscription"
         };
-        let mut tally = Tally::new(self.name(), expected.to_owned(), EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected.to_owned(), EvidenceSource::Database);
         let accounts = match cached_accounts(history, scope) {
             Ok(accounts) => accounts,
             Err(reason) => return tally.finish_undecided(reason),

@@ -175,7 +175,7 @@ fn verified_by_database(history: &History, event: &str) -> VerifiedCount {
     for (waiter, blocker) in lock_waits(history, event) {
         processes.extend([waiter.to_string(), blocker.to_string()]);
     }
-    VerifiedCount { count: processes.len() as u64, grade: EvidenceSource::Ledger }
+    VerifiedCount { count: processes.len() as u64, grade: EvidenceSource::Database }
 }
 
 /// Each copy of the event that all groups acknowledged was delivered at least once. An event has
@@ -256,7 +256,7 @@ fn in_flight_deliveries<'a>(history: &'a History, event: &str) -> Vec<InFlightDe
         });
         // The proxy can forward a held ACK after its sender is killed. No redelivery follows then.
         let ack_was_forwarded =
-            stages().any(|stage| matches!(stage, FaultStage::FrameStruck { passed: 1.., .. }));
+            stages().any(|stage| matches!(stage, FaultStage::FrameInjected { passed: 1.., .. }));
         let delivery = InFlightDelivery {
             process,
             number: delivery_number_before(history, record.seq, process, event),

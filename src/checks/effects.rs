@@ -36,7 +36,7 @@ impl Check for EffectsSpec {
         if let Some(phase) = &self.after {
             expected += &format!(" after phase {phase}");
         }
-        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Database);
         if !final_reads_done(history) {
             return tally.finish_undecided(Missing::AuditTable);
         }

@@ -181,7 +181,7 @@ pub(crate) fn format_fault(id: &str) -> String {
 
 /// The name of an evidence source for people. Pulsar users would take `ledger` for BookKeeper's.
 pub(crate) fn source_label(source: EvidenceSource) -> String {
-    if source == EvidenceSource::Ledger { String::from("database") } else { source.to_string() }
+    if source == EvidenceSource::Database { String::from("database") } else { source.to_string() }
 }
 
 /// The singular or plural of a regular noun, to agree with `number`.

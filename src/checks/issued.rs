@@ -23,7 +23,7 @@ pub struct IssuedSpec {
 impl Check for IssuedSpec {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("requests granted up to a stock of {} per key", self.stock);
-        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Database);
         if !final_reads_done(history) {
             return tally.finish_undecided(Missing::AuditTable);
         }

@@ -33,7 +33,7 @@ impl LookupCost {
 impl Check for LookupsSpec {
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = "no increase in pages read per lookup as the log grows".to_owned();
-        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Database);
         let mut first_and_last: BTreeMap<(&str, &str), (LookupCost, LookupCost)> = BTreeMap::new();
         for event in history.events() {
             if let Event::LookedUp { event, destination, pages, log_rows } = event {

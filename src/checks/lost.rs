@@ -21,7 +21,7 @@ pub struct LostSpec {
 impl Check for LostSpec {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("each event (set `{}`) lost: no effect and no redelivery", self.of);
-        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Database);
         let event_accounts = match cached_accounts(history, scope) {
             Ok(event_accounts) => event_accounts,
             Err(reason) => return tally.finish_undecided(reason),

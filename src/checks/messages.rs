@@ -171,15 +171,15 @@ impl<'a> TopicCopies<'a> {
 /// reloaded, which a fault that targets only workers does not cause.
 fn counters_survived_faults(history: &History) -> bool {
     use FaultStage::{
-        Cut, FrameStruck, Frozen, Healed, Held, Killed, ServerBack, ServerDown, Signalled, Slowed,
-        Triggered,
+        Cut, FrameInjected, Frozen, Healed, Held, Killed, ServerBack, ServerDown, Signalled,
+        Slowed, Triggered,
     };
     history.events().all(|event| match event {
         Event::Fault(step) => match &step.stage {
             Triggered { .. } | Signalled { .. } | Killed { .. } | Frozen { .. } | Held { .. } => {
                 true
             }
-            FrameStruck { .. } | Cut { .. } | Slowed { .. } | ServerBack { .. } => true,
+            FrameInjected { .. } | Cut { .. } | Slowed { .. } | ServerBack { .. } => true,
             // A paused server keeps its counters, but a stopped one loses them.
             ServerDown { then, .. } => then.paused,
             Healed { .. } => history.fault_steps(&step.fault).any(|(_, stage)| {

@@ -139,7 +139,7 @@ impl NumbersSpec {
         let bounds = self.bounds();
         let expected: Vec<String> =
             bounds.iter().map(|(name, bound)| format!("{name}: {bound}")).collect();
-        let mut tally = Tally::new(self.name(), expected.join(", "), EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected.join(", "), EvidenceSource::Database);
         if let Some(reason) = &metrics.read_error {
             return tally.finish_undecided(reason);
         }

@@ -36,9 +36,9 @@ pub(crate) enum OrderBy {
 impl Check for OrderSpec {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let (sequence_name, grade) = match self.by {
-            OrderBy::Effect => ("effects", EvidenceSource::Ledger),
+            OrderBy::Effect => ("effects", EvidenceSource::Database),
             OrderBy::Delivery => ("first deliveries", EvidenceSource::Claimed),
-            OrderBy::FirstEffect => ("first effects", EvidenceSource::Ledger),
+            OrderBy::FirstEffect => ("first effects", EvidenceSource::Database),
         };
         let expected = format!("{sequence_name} in publish order for each key");
         let mut tally = Tally::new(self.name(), expected, grade);

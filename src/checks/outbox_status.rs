@@ -32,7 +32,7 @@ impl Check for OutboxStatusSpec {
         if let Some(failures) = self.failures {
             expected += &format!(", and {}", failures.describe("failure"));
         }
-        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Database);
         if !final_reads_done(history) {
             return tally.finish_undecided("the outbox audit table was not fully read");
         }

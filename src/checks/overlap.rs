@@ -24,7 +24,7 @@ pub struct OverlapSpec {
 impl Check for OverlapSpec {
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = format!("each event (set `{}`) handled by two processes at once", self.of);
-        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Database);
         let mut with_lock_wait = 0;
         let mut with_second_effect = 0;
         for event in history.event_ids(self.of) {

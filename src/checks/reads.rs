@@ -26,7 +26,7 @@ pub struct ReadsSpec {}
 impl Check for ReadsSpec {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = String::from("no aborted or phantom reads");
-        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Database);
         if history.log_entries(TopicRole::Source, ReadKind::Final).is_none() {
             return tally.finish_undecided(Missing::SourceLog);
         }

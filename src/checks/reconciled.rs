@@ -24,7 +24,7 @@ impl Check for ReconciledSpec {
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected =
             format!("drift reported for each event's key (set `{}`) and no other", self.of);
-        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Database);
         if !final_reads_done(history) {
             return tally.finish_undecided("the drift list was not fully read");
         }

@@ -47,7 +47,7 @@ impl Check for RedriveKnownSpec {
             expected +=
                 &format!("; at most {at_most_per_s} per second after a canary batch of {pilot}");
         }
-        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Database);
         let events = history.event_ids(self.of);
         let recorded = redriven_events(history);
         for event in &events {

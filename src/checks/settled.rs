@@ -17,7 +17,7 @@ pub(crate) struct Settled;
 impl Check for Settled {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = String::from("no changes after the final reads");
-        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Database);
         if !final_reads_done(history) {
             return tally.finish_undecided(Missing::FinalReads);
         }

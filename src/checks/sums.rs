@@ -20,7 +20,7 @@ pub struct SumsSpec {}
 impl Check for SumsSpec {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = "each key's total to equal the sum of its events".to_owned();
-        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Database);
         if !final_reads_done(history) {
             return tally.finish_undecided("the totals were not read");
         }

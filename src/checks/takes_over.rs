@@ -44,7 +44,7 @@ impl Check for TakesOverSpec {
                 stages.split_inclusive(|stage| matches!(stage, FaultStage::Healed { .. }));
             for restart in restarts {
                 let refusal = restart.iter().find_map(|stage| match stage {
-                    FaultStage::Refused { said: reason, .. } => Some(reason),
+                    FaultStage::Refused { error: reason, .. } => Some(reason),
                     _ => None,
                 });
                 let is_ready =

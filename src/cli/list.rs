@@ -91,7 +91,8 @@ pub(crate) struct ContractCoverage {
 pub(crate) struct ClauseCoverage {
     pub(crate) clause: String,
     /// The clause's requirement, in one sentence.
-    pub(crate) says: String,
+    #[serde(rename = "says")]
+    pub(crate) requirement: String,
     pub scenarios: Vec<String>,
 }
 
@@ -123,7 +124,7 @@ impl ScenarioList {
     pub(crate) fn contract(&self) -> ContractCoverage {
         let coverage = |clause: &&str| ClauseCoverage {
             clause: (*clause).to_owned(),
-            says: requirement(clause).to_owned(),
+            requirement: requirement(clause).to_owned(),
             scenarios: self
                 .scenarios
                 .iter()
@@ -156,7 +157,7 @@ impl ContractCoverage {
         }
         let mut covered = Vec::new();
         let mut uncovered = Vec::new();
-        for ClauseCoverage { clause, says: requirement, scenarios } in &self.clauses {
+        for ClauseCoverage { clause, requirement, scenarios } in &self.clauses {
             if scenarios.is_empty() {
                 uncovered.push([clause.clone(), requirement.clone()]);
             } else {

@@ -206,7 +206,7 @@ fn container_request(
     memory_mb: Option<u32>,
 ) -> testcontainers::ContainerRequest<GenericImage> {
     let (repository, tag) = image.rsplit_once(':').unwrap_or((image, "latest"));
-    let network = spec.seat.as_ref().map(|member| member.network.clone());
+    let network = spec.member.as_ref().map(|member| member.network.clone());
     let is_pulsar_node = spec.pulsar_node().is_some();
     let mut request = GenericImage::new(repository, tag)
         .with_container_name(name)
@@ -274,7 +274,7 @@ impl ServerContainer {
         let state = response.state.unwrap_or_default();
         Ok(ContainerState {
             server: self.spec.kind,
-            node: self.spec.seat.as_ref().map(|member| member.number),
+            node: self.spec.member.as_ref().map(|member| member.number),
             running: state.running.unwrap_or(false),
             paused: state.paused.unwrap_or(false),
             oom_killed: state.oom_killed.unwrap_or(false),
@@ -385,7 +385,7 @@ impl ServerContainer {
         if let Some(volume) = &self.volume {
             self.engine.remove_volume(volume).await;
         }
-        if let Some(member) = &self.spec.seat {
+        if let Some(member) = &self.spec.member {
             self.engine.remove_unused_network(&member.network).await;
         }
     }

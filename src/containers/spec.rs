@@ -14,13 +14,13 @@ pub struct ServerAddresses {
     /// The port on which the runner reads the server directly.
     pub observer: u16,
     /// Its position in a cluster, or `None` for a single server.
-    pub seat: Option<ClusterMember>,
+    pub member: Option<ClusterMember>,
 }
 
 impl ServerAddresses {
     /// The number of servers in the cluster, or 1 for a single server.
     pub(crate) fn cluster_size(&self) -> usize {
-        self.seat.as_ref().map_or(1, |seat| seat.hosts.len())
+        self.member.as_ref().map_or(1, |member| member.hosts.len())
     }
 }
 
@@ -74,7 +74,7 @@ pub struct ServerSpec {
     /// (host port, container port), bound to 127.0.0.1.
     pub ports: Vec<(u16, u16)>,
     /// Its position in a cluster, or `None` for a single server.
-    pub(crate) seat: Option<ClusterMember>,
+    pub(crate) member: Option<ClusterMember>,
     /// Where the data volume is mounted inside the container.
     pub data_path: String,
     /// Phrases that the server logs when the data volume is full.
@@ -89,7 +89,7 @@ pub struct ServerSpec {
 impl ServerSpec {
     /// Set for a node of a Pulsar cluster.
     pub(crate) fn pulsar_node(&self) -> Option<PulsarNode> {
-        let member = self.seat.as_ref().filter(|_| self.kind == ServerKind::Pulsar)?;
+        let member = self.member.as_ref().filter(|_| self.kind == ServerKind::Pulsar)?;
         Some(PulsarNode::numbered(member.number))
     }
 }

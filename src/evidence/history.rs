@@ -178,8 +178,8 @@ impl History {
             EventSet::Healthy => ids_where(&|planned| !planned.poison),
             EventSet::Marked => ids_where(&|planned| planned.marked),
             EventSet::Unmarked => ids_where(&|planned| !planned.marked),
-            EventSet::Struck => affected_ids(),
-            EventSet::Unstruck => {
+            EventSet::Affected => affected_ids(),
+            EventSet::Unaffected => {
                 let affected = affected_ids();
                 ids_where(&|planned| !affected.contains(&planned.event))
             }

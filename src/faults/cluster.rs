@@ -97,8 +97,13 @@ impl NodeLoss<'_> {
         self.cluster.rejoin(nodes).await?;
         for server in self.servers(nodes) {
             let now = server.state().await?;
-            let told = proof.clone();
-            self.injection.record(FaultStage::ServerBack { now, down_ms, told, answered: false });
+            let probe_result = proof.clone();
+            self.injection.record(FaultStage::ServerBack {
+                now,
+                down_ms,
+                probe_result,
+                answered: false,
+            });
         }
         Ok(())
     }

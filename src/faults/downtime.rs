@@ -81,7 +81,7 @@ impl<'a, Log: StageLog> Outage<'a, Log> {
             now,
             down_ms: wait::millis(self.since.elapsed()),
             answered: response.is_ok(),
-            told: response.unwrap_or_else(|reason| reason),
+            probe_result: response.unwrap_or_else(|reason| reason),
         });
     }
 }

@@ -46,7 +46,7 @@ pub(crate) async fn inject(
     if action.applies_request() {
         call.apply().await?;
     }
-    injection.record(FaultStage::FrameStruck {
+    injection.record(FaultStage::FrameInjected {
         process: process.clone(),
         frame: call.label(),
         id: None,

@@ -119,7 +119,7 @@ impl SwapSpec {
                 injection.record(FaultStage::Refused {
                     pin: pin.to_owned(),
                     now: server.state().await?,
-                    said: error.detail.clone(),
+                    error: error.detail.clone(),
                 });
                 outage.end_as(path.version(self.to.other()), Err(String::new())).await?;
                 ready = server.ready(READY_TIMEOUT).await;

@@ -148,8 +148,8 @@ fn find_varint(bytes: &[u8]) -> Option<String> {
         }
         let groups = bytes[first..=last].iter().rev();
         let number = groups.fold(0_u32, |number, byte| (number << 7) | u32::from(byte & 0x7f));
-        let is_doubled = bytes[last] == 0x0f && number.is_multiple_of(2);
-        scoped_integer_ordinal(if is_doubled { number / 2 } else { number }).map(event_id)
+        let is_zigzag = bytes[last] == 0x0f && number.is_multiple_of(2);
+        scoped_integer_ordinal(if is_zigzag { number / 2 } else { number }).map(event_id)
     })
 }
 

@@ -205,7 +205,7 @@ impl PlanBuilder {
                 defect: control.defect,
                 unit: self.add_control(scenario, control, control_target, ""),
                 caught_by: control.caught_by.clone(),
-                strikes: control.strikes,
+                fails_on: control.fails_on,
             });
         }
     }

@@ -322,7 +322,8 @@ pub struct ControlRef {
     /// YAML name of the check that must fail.
     pub caught_by: String,
     /// The events on which it must fail.
-    pub strikes: EventSet,
+    #[serde(rename = "strikes")]
+    pub fails_on: EventSet,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -27,7 +27,7 @@ static CONTROL: LazyLock<ControlSpec> = LazyLock::new(|| ControlSpec {
     id: String::from("lost-publish"),
     defect: Defect::WrongServer,
     caught_by: String::from("delivered"),
-    strikes: EventSet::Struck,
+    fails_on: EventSet::Affected,
     change: ControlOverrides::default(),
     brokers: Vec::new(),
 });

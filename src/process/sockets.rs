@@ -55,7 +55,7 @@ pub(crate) struct Socket {
 pub struct SocketOwner {
     inode: u64,
     /// The process's tag, if it is a worker or was started by one.
-    pub(crate) mark: Option<String>,
+    pub(crate) tag: Option<String>,
 }
 
 impl SocketOwner {
@@ -72,24 +72,24 @@ impl SocketOwner {
     /// An owner that is known without its socket, because it has an address of its own.
     #[cfg(feature = "servers")]
     pub(crate) fn tagged(tag: String) -> Self {
-        Self { inode: 0, mark: Some(tag) }
+        Self { inode: 0, tag: Some(tag) }
     }
 
     pub(super) fn of_inode(inode: u64) -> Self {
         // Most connections come from a worker itself, which saves reading every environment.
         let worker = worker_pids().into_iter().rfind(|pid| has_socket(*pid, inode));
         if let Some(tag) = worker.and_then(tag_of) {
-            return Self { inode, mark: Some(tag) };
+            return Self { inode, tag: Some(tag) };
         }
         // A search misses a socket that meanwhile moves to another descriptor or to a new child.
         // One move cannot hide it from two searches.
         let tag = search_owner_tag(inode).or_else(|| search_owner_tag(inode));
-        Self { inode, mark: tag }
+        Self { inode, tag }
     }
 
     /// Whether it is the runner, or a process that the runner has started.
     pub(crate) fn is_of_run(&self) -> bool {
-        self.mark.as_deref().map_or_else(|| runner_link_to(self.inode).is_some(), is_issued)
+        self.tag.as_deref().map_or_else(|| runner_link_to(self.inode).is_some(), is_issued)
     }
 
     /// Whether the process with this id has the socket open.
@@ -361,7 +361,7 @@ mod tests {
         for _ in 0..30 {
             stream.write_all(b"\n").expect("sent");
             while stream.read(&mut [0]).is_err() {
-                tags.insert(SocketOwner::find(client_address, address).expect("a socket").mark);
+                tags.insert(SocketOwner::find(client_address, address).expect("a socket").tag);
             }
         }
         drop(stream);
@@ -384,7 +384,7 @@ mod tests {
         let from_tables = inode_from_tables(Path::new(RUNNER), socket);
         assert_eq!(from_tables, Some(owner.inode), "both lookups agree");
         assert!(
-            owner.is_process(std::process::id()) && !owner.is_process(1) && owner.mark.is_none()
+            owner.is_process(std::process::id()) && !owner.is_process(1) && owner.tag.is_none()
         );
         let elsewhere = SocketAddr::new(address.ip(), address.port().wrapping_add(1));
         assert_eq!(SocketOwner::find(local, elsewhere), None);

@@ -202,7 +202,7 @@ impl ProxyState {
         if units.is_empty() {
             return None;
         }
-        let tag = client.socket_owner(stream).and_then(|owner| owner.mark);
+        let tag = client.socket_owner(stream).and_then(|owner| owner.tag);
         let address = stream.peer_addr().ok().map(|peer| peer.ip());
         units.iter().find_map(|unit| unit.login_hook.get()?(None, tag.as_deref(), address))
     }
@@ -278,7 +278,7 @@ async fn serve_connection(
         let Some(owner) = client.socket_owner(&worker).filter(SocketOwner::is_of_run) else {
             return;
         };
-        gateway_client = Some((client_tags, owner.mark));
+        gateway_client = Some((client_tags, owner.tag));
     }
     let server_address = (Ipv4Addr::LOCALHOST, shared.server_port.load(Ordering::Relaxed));
     // If the server is down, the worker must see a closed connection, as it would without a proxy.

@@ -43,7 +43,7 @@ impl ProxyHooks for Arc<FakeHooks> {
         [self.frame_kind].into_iter().filter(|kind| !kind.is_empty()).map(String::from).collect()
     }
 
-    fn strike(&self, _: ServerKind, _: &Process, frame: &Frame) -> Option<FrameInjection> {
+    fn injection_for(&self, _: ServerKind, _: &Process, frame: &Frame) -> Option<FrameInjection> {
         let injection = || FrameInjection { fault: String::from("f"), does: self.action };
         (frame.kind == self.frame_kind).then(injection)
     }
@@ -52,7 +52,7 @@ impl ProxyHooks for Arc<FakeHooks> {
         let _ = self.release.acquire().await;
     }
 
-    fn struck(&self, _: FrameInjection, _: &Process, _: &Frame, copies: u32) {
+    fn injected(&self, _: FrameInjection, _: &Process, _: &Frame, copies: u32) {
         self.receipts.lock().push(copies);
     }
 }

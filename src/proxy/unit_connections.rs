@@ -28,7 +28,7 @@ use crate::wire::{ConnectionParser, Direction, EventIndex, Frame, FrameSummary, 
 pub trait ProxyHooks: Send + Sync {
     /// The unit's process that owns a client socket, if any.
     fn process_of(&self, socket_owner: &SocketOwner) -> Option<Process>;
-    /// The frame kinds to intercept and pass to `strike`. Other kinds may bypass it.
+    /// The frame kinds to intercept and pass to `injection_for`. Other kinds may bypass it.
     fn wants(&self, server: ServerKind) -> BTreeSet<String>;
     /// Whether to parse the traffic for `saw`, even if no frame kind is intercepted.
     fn watches(&self, _server: ServerKind) -> bool {
@@ -46,7 +46,7 @@ pub trait ProxyHooks: Send + Sync {
     /// Reports that a process has asked a broker for this topic or group.
     fn asked_for(&self, _process: &Process, _resource: Resource) {}
     /// Returns the fault to inject at an intercepted frame, if any.
-    fn strike(
+    fn injection_for(
         &self,
         server: ServerKind,
         process: &Process,
@@ -55,10 +55,10 @@ pub trait ProxyHooks: Send + Sync {
     /// Runs while the proxy holds a frame. Returning releases the frame.
     async fn hold(&self, _injection: &FrameInjection, _process: &Process, _frame: &Frame) {}
     /// Reports that a fault was injected, and how many copies of the frame were forwarded.
-    fn struck(&self, injection: FrameInjection, process: &Process, frame: &Frame, copies: u32);
+    fn injected(&self, injection: FrameInjection, process: &Process, frame: &Frame, copies: u32);
 }
 
-/// Like [`ProxyHooks::strike`], with the meaning of the frame, which that public trait cannot take.
+/// Like [`ProxyHooks::injection_for`], with the meaning of the frame, which that public trait cannot take.
 pub(crate) type FrameHook =
     Box<dyn Fn(ServerKind, &Process, &Frame, &Meaning) -> Option<FrameInjection> + Send + Sync>;
 
@@ -83,11 +83,11 @@ impl ProxyHooks for NoFaults {
         BTreeSet::new()
     }
 
-    fn strike(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<FrameInjection> {
+    fn injection_for(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<FrameInjection> {
         None
     }
 
-    fn struck(&self, _: FrameInjection, _: &Process, _: &Frame, _: u32) {}
+    fn injected(&self, _: FrameInjection, _: &Process, _: &Frame, _: u32) {}
 }
 
 /// The simulated state of the network between a process and a server.
@@ -212,7 +212,7 @@ impl UnitConnections {
         self.event_index.lock().follow(ids);
     }
 
-    /// Replaces `strike` of the unit's hooks.
+    /// Replaces `injection_for` of the unit's hooks.
     pub(crate) fn set_frame_hook(&self, hook: FrameHook) {
         let _ = self.frame_hook.set(hook);
     }
@@ -391,7 +391,7 @@ impl ConnectionControl {
         };
         match self.unit.frame_hook.get() {
             Some(hook) => hook(server, &self.process, frame, meaning),
-            None => self.unit.hooks.strike(server, &self.process, frame),
+            None => self.unit.hooks.injection_for(server, &self.process, frame),
         }
     }
 
@@ -408,7 +408,7 @@ impl ConnectionControl {
     }
 
     pub(crate) fn report_injection(&self, injection: FrameInjection, frame: &Frame, copies: u32) {
-        self.unit.hooks.struck(injection, &self.process, frame, copies);
+        self.unit.hooks.injected(injection, &self.process, frame, copies);
     }
 
     pub(crate) fn count_affected(&self) {

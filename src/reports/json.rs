@@ -93,7 +93,8 @@ pub struct CellPart {
     pub hazard_shown: Option<String>,
     pub unsupported: Option<MissingCapability>,
     /// The lost, duplicated and reordered events.
-    pub marks: EventAnomalies,
+    #[serde(rename = "marks")]
+    pub anomalies: EventAnomalies,
     pub duration_ms: u64,
     pub counts: Counts,
     /// The longest durations.
@@ -272,7 +273,7 @@ fn cell_part(cell: &CellReport, servers: &[ServerRun]) -> CellPart {
         reason: cell.reason.clone(),
         hazard_shown: cell.hazard_shown.clone(),
         unsupported: cell.unsupported.clone(),
-        marks: cell.marks.clone(),
+        anomalies: cell.anomalies.clone(),
         duration_ms: cell.duration_ms,
         counts: cell.counts.clone(),
         ages: cell.ages.clone(),

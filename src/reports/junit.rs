@@ -199,9 +199,9 @@ fn cell_properties(cell: &CellReport) -> Vec<Property> {
     add("database", &wording::database_version(cell));
     add("worker", &format!("{} ({})", cell.worker, cell.pattern));
     add("controls_caught", &wording::controls_caught(cell));
-    add("lost", &wording::affected_events(cell, &cell.marks.lost));
-    add("doubled", &wording::affected_events(cell, &cell.marks.doubled));
-    add("reordered", &wording::affected_events(cell, &cell.marks.reordered));
+    add("lost", &wording::affected_events(cell, &cell.anomalies.lost));
+    add("doubled", &wording::affected_events(cell, &cell.anomalies.duplicated));
+    add("reordered", &wording::affected_events(cell, &cell.anomalies.reordered));
     for control in &cell.controls {
         let caught = if control.caught { "caught" } else { "not caught" };
         let kind = control_kinds::label(control);

@@ -110,9 +110,9 @@ fn outcome_table(report: &RunReport) -> String {
             id_in_table(cell),
             wording::count_or_dash(cell.counts.effects),
             wording::count_or_dash(cell.counts.deliveries),
-            event_count(cell, &cell.marks.lost),
-            event_count(cell, &cell.marks.doubled),
-            event_count(cell, &cell.marks.reordered),
+            event_count(cell, &cell.anomalies.lost),
+            event_count(cell, &cell.anomalies.duplicated),
+            event_count(cell, &cell.anomalies.reordered),
             wording::controls_caught(cell),
             escape(wording::reason(cell)),
         ));
@@ -208,7 +208,7 @@ fn accepting_entries(report: &RunReport) -> Vec<String> {
 fn expected_losses(report: &RunReport) -> Vec<String> {
     let describe = |cell: &CellReport| {
         let item = cell_item(&cell.id, cell.hazard_shown.as_deref()?);
-        Some(format!("{item}; lost: {}", escape(&wording::event_list(&cell.marks.lost))))
+        Some(format!("{item}; lost: {}", escape(&wording::event_list(&cell.anomalies.lost))))
     };
     report.cells.iter().filter_map(describe).collect()
 }

@@ -67,7 +67,7 @@ pub(crate) enum ProgressEvent {
         phase: String,
     },
     /// A fault was injected. Its receipt is checked later.
-    FaultStruck {
+    FaultInjected {
         unit: String,
         fault: String,
     },
@@ -123,7 +123,7 @@ impl ProgressEvent {
                 format!("[{ordinal}/{of}] {}: started", escape(unit))
             }
             Self::UnitPhase { unit, phase } => format!("{}: phase {}", escape(unit), escape(phase)),
-            Self::FaultStruck { unit, fault } => {
+            Self::FaultInjected { unit, fault } => {
                 format!("{}: {} injected", escape(unit), escape(&format_fault(fault)))
             }
             Self::UnitEnded { unit, ending, took_ms } => {
@@ -156,7 +156,7 @@ impl ProgressEvent {
             | Self::ServerReady { .. }
             | Self::UnitStarted { .. }
             | Self::UnitPhase { .. }
-            | Self::FaultStruck { .. } => false,
+            | Self::FaultInjected { .. } => false,
         }
     }
 }
@@ -276,7 +276,7 @@ impl TerminalBars {
             | ProgressEvent::UnitStarted { unit: name, .. }
             | ProgressEvent::UnitPhase { unit: name, .. }
             | ProgressEvent::UnitStatus { unit: name, .. }
-            | ProgressEvent::FaultStruck { unit: name, .. } => {
+            | ProgressEvent::FaultInjected { unit: name, .. } => {
                 let spinner = self.spinners.entry(name.clone()).or_insert_with(|| {
                     let spinner = ProgressBar::new_spinner();
                     spinner.set_style(bar_style(SPINNER_TEMPLATE));
@@ -332,7 +332,7 @@ impl TerminalBars {
             ProgressEvent::UnitStatus { .. } => {
                 self.overall.set_style(bar_style(OVERALL_TEMPLATE_WITHOUT_ETA));
             }
-            ProgressEvent::FaultStruck { .. } => self.faults += 1,
+            ProgressEvent::FaultInjected { .. } => self.faults += 1,
             ProgressEvent::UnitEnded { ending, .. } => {
                 self.incomplete_units += u64::from(*ending != UnitEnding::Recorded);
                 self.overall.inc(1);

@@ -63,7 +63,7 @@ pub(crate) struct UnitContext {
     /// A short id such as `u003`, which is unique in the run and valid in any name.
     pub(crate) short: String,
     /// The tag that identifies the unit's processes. It contains the run id and the short id.
-    pub(crate) mark: String,
+    pub(crate) tag: String,
     /// Writes the unit's history.
     pub(crate) recorder: Recorder,
     /// The broker's server.
@@ -75,52 +75,57 @@ pub(crate) struct UnitContext {
     /// The names of the unit's topics and groups.
     pub names: UnitNames,
     /// The runner's own connection to the unit's schema or database.
-    pub(crate) ledger: UnitDatabase,
+    pub(crate) postgres: UnitDatabase,
     /// The fake payment provider, if the scenario has one.
     pub provider: Option<PaymentProvider>,
     /// The built workers, by manifest name.
-    pub(crate) hired: BTreeMap<String, WorkerBuild>,
+    pub(crate) worker_builds: BTreeMap<String, WorkerBuild>,
     /// Starts the unit's processes.
     pub(crate) spawner: Spawner,
     /// The progress of the unit's processes, events and faults.
-    pub(crate) board: UnitProgress,
+    pub(crate) progress: UnitProgress,
     /// The folder for the logs of the unit's processes.
     pub(crate) logs: PathBuf,
     /// Sends progress events to the terminal.
     pub(crate) notices: ProgressSender,
     /// Sends the workers' messages to the dispatcher.
-    pub(crate) said: UnboundedSender<WorkerMessage>,
+    pub(crate) worker_messages: UnboundedSender<WorkerMessage>,
     /// The time limit of the scenario, which progress extends.
     pub(crate) deadline: Deadline,
     /// Every process that was started, including those that have exited.
     pub(crate) live: Mutex<BTreeMap<Process, Arc<LiveWorker>>>,
     /// The unit's proxied connections. If it needs them, they are set before any worker starts.
-    pub lanes: OnceLock<UnitProxies>,
+    pub proxies: OnceLock<UnitProxies>,
     /// Background tasks, such as fault injections, that run in parallel with the phases.
-    pub strikes: Mutex<JoinSet<()>>,
+    pub tasks: Mutex<JoinSet<()>>,
 }
 
 impl UnitContext {
     pub(super) fn progress(&self) -> &UnitProgress {
-        &self.board
+        &self.progress
     }
 
     pub(super) fn supervisor(&self) -> &SupervisorState {
-        &self.board.supervisor
+        &self.progress.supervisor
     }
 
     pub(super) fn services(&self) -> Services<'_> {
         let destinations = &self.names.destinations;
-        Services { unit: &self.unit, destinations, progress: &self.board, state: self.supervisor() }
+        Services {
+            unit: &self.unit,
+            destinations,
+            progress: &self.progress,
+            state: self.supervisor(),
+        }
     }
 
     pub(super) fn postgres(&self) -> &UnitDatabase {
-        &self.ledger
+        &self.postgres
     }
 
     /// `None` if nothing needs to see or disrupt the unit's connections.
     pub(super) fn proxies(&self) -> Option<&UnitProxies> {
-        self.lanes.get()
+        self.proxies.get()
     }
 
     pub(super) fn lock_processes(&self) -> MutexGuard<'_, BTreeMap<Process, Arc<LiveWorker>>> {
@@ -214,7 +219,7 @@ impl UnitContext {
         F: Future<Output = ()> + Send + 'static,
     {
         let future = self.until_unit_ends(Box::pin(task(Arc::clone(self))));
-        self.strikes.lock().spawn(future);
+        self.tasks.lock().spawn(future);
     }
 
     /// Cancels work that holds the context, because a run cannot end while a context is alive.
@@ -231,7 +236,7 @@ impl UnitContext {
     /// Aborts the background tasks, which would otherwise keep the context alive forever.
     pub(crate) fn abort_tasks(&self) {
         self.progress().has_ended.send_replace(true);
-        drop(std::mem::take(&mut *self.strikes.lock()));
+        drop(std::mem::take(&mut *self.tasks.lock()));
     }
 
     /// Records how many connections of each worker go through a proxy, and which ones do not.
@@ -317,7 +322,7 @@ impl UnitContext {
     }
 
     pub(crate) fn worker_build(&self, worker: &WorkerSpec) -> &WorkerBuild {
-        &self.hired[self.unit.manifest_name_for(worker)]
+        &self.worker_builds[self.unit.manifest_name_for(worker)]
     }
 
     pub(crate) fn role(&self, process: &Process) -> Option<Role> {

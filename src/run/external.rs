@@ -101,13 +101,13 @@ pub(super) fn confine(context: &Arc<UnitContext>) {
             abort(&context, Cause::NothingExamined, "program", refusal.to_string());
         }
     });
-    session.confine(&context.short, &context.mark, on_refusal);
+    session.confine(&context.short, &context.tag, on_refusal);
 }
 
 impl UnitContext {
     /// The text that makes the unit's generated topics and groups unique.
     pub(super) fn name_prefix(&self) -> String {
-        self.server.external_prefix(&self.short).unwrap_or_else(|| self.mark.clone())
+        self.server.external_prefix(&self.short).unwrap_or_else(|| self.tag.clone())
     }
 
     pub(super) fn unique_names(&self) -> UniqueNames {

@@ -69,7 +69,7 @@ struct NodeConfig {
 pub(crate) enum ObserverClient {
     Broker(Arc<dyn Broker>),
     /// The client for PostgreSQL.
-    Ledger(EffectsDatabase),
+    Database(EffectsDatabase),
 }
 
 impl ObserverClient {
@@ -79,7 +79,7 @@ impl ObserverClient {
         cluster: Option<&Arc<PulsarCluster>>,
     ) -> Result<Self, EnvError> {
         let Some(kind) = broker_kind(key.kind) else {
-            return Ok(Self::Ledger(EffectsDatabase::connect_lazy(addresses.behind_link)));
+            return Ok(Self::Database(EffectsDatabase::connect_lazy(addresses.behind_link)));
         };
         let broker = match cluster {
             Some(cluster) => cluster.join(addresses),
@@ -92,7 +92,7 @@ impl ObserverClient {
     async fn probe_ready(&self) -> Result<(), String> {
         match self {
             Self::Broker(broker) => broker.probe_ready().await.map_err(|e| e.to_string()),
-            Self::Ledger(database) => database.probe_ready().await.map_err(|e| e.to_string()),
+            Self::Database(database) => database.probe_ready().await.map_err(|e| e.to_string()),
         }
     }
 }
@@ -141,7 +141,7 @@ impl Node {
                 link: listener.port(),
                 behind_link: upstream_port,
                 observer: observer_port,
-                seat: member.clone(),
+                member: member.clone(),
             };
             let client = ObserverClient::connect(key, &addresses, cluster)?;
             let spec = server_spec(key, addresses.clone())?;
@@ -256,7 +256,7 @@ impl Node {
 
     /// The Pulsar cluster that the node is a part of, and its place there.
     pub(super) fn pulsar_cluster(&self) -> Option<(&PulsarCluster, PulsarNode)> {
-        let member = self.config.addresses.seat.as_ref()?;
+        let member = self.config.addresses.member.as_ref()?;
         Some((self.cluster.as_deref()?, PulsarNode::numbered(member.number)))
     }
 
@@ -404,9 +404,9 @@ impl Node {
                 let attested = broker.attest(artifact.as_deref()).await;
                 attested.map_err(|error| EnvError::new("version check", error))
             }
-            ObserverClient::Ledger(database) => Ok(Attestation {
+            ObserverClient::Database(database) => Ok(Attestation {
                 version: database.version().await?,
-                grade: EvidenceSource::Ledger,
+                grade: EvidenceSource::Database,
                 artifact: None,
                 plausibility: None,
             }),

@@ -80,7 +80,7 @@ impl UnitProxies {
             let writers = Writers::default();
             let proxies =
                 Self { broker, database, frames, trace, requests, request_trace, writers, compose };
-            let _ = context.lanes.set(proxies);
+            let _ = context.proxies.set(proxies);
         }
     }
 
@@ -177,7 +177,7 @@ fn is_sql_statement(frame_kind: &str) -> bool {
 
 /// A service can connect before it is registered, so it is identified by its process tag.
 fn service_by_tag(context: &UnitContext, owner: &SocketOwner) -> Option<Process> {
-    let process_name = owner.mark.as_ref()?.strip_prefix(&context.mark)?.strip_prefix('/')?;
+    let process_name = owner.tag.as_ref()?.strip_prefix(&context.tag)?.strip_prefix('/')?;
     let (worker, incarnation) = process_name.rsplit_once('/')?;
     let process = Process { worker: worker.to_owned(), incarnation: incarnation.parse().ok()? };
     (!context.reports_progress(&process) && process.belongs_to(context.worker_name(&process)))
@@ -320,7 +320,7 @@ impl ProxyHooks for UnitHooks {
         }
     }
 
-    fn strike(
+    fn injection_for(
         &self,
         server: ServerKind,
         process: &Process,
@@ -346,7 +346,7 @@ impl ProxyHooks for UnitHooks {
         context.until_unit_ends(Box::pin(released)).await;
     }
 
-    fn struck(&self, injection: FrameInjection, process: &Process, frame: &Frame, copies: u32) {
+    fn injected(&self, injection: FrameInjection, process: &Process, frame: &Frame, copies: u32) {
         let Some(context) = self.0.upgrade() else { return };
         match suite_fault(&context, &injection) {
             Some(fault) => interaction::frames::on_applied(&context, fault, process, frame, copies),

@@ -187,8 +187,8 @@ pub(super) fn record(context: &UnitContext) {
     for worker in context.started_processes() {
         let process = &worker.process;
         for (stream, times) in &worker.log_times {
-            let marks = times.marks().into_iter();
-            let lengths = Vec::from_iter(marks.map(|(time, length)| (to_us(time), length)));
+            let samples = times.samples().into_iter();
+            let lengths = Vec::from_iter(samples.map(|(time, length)| (to_us(time), length)));
             if !lengths.is_empty() && is_traced_service(context, process) {
                 let output = PrintedOutput { process: process.clone(), stream: *stream, lengths };
                 context.recorder.record(Event::Printed(output));

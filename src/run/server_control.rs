@@ -58,17 +58,17 @@ impl ServerControl for Node {
     }
 
     async fn write_down(&self) -> Result<Option<String>, EnvError> {
-        let ObserverClient::Ledger(database) = &self.port else { return Ok(None) };
+        let ObserverClient::Database(database) = &self.port else { return Ok(None) };
         database.disconnect_workers().await?;
         self.container().exec(&dump::dump_command()).await.map(Some)
     }
 
     async fn take_in(&self, data: &str) -> Result<(), EnvError> {
         match &self.port {
-            ObserverClient::Ledger(database) if data.is_empty() => {
+            ObserverClient::Database(database) if data.is_empty() => {
                 database.restore_dump(data).await
             }
-            ObserverClient::Ledger(database) => {
+            ObserverClient::Database(database) => {
                 database.restore_dump(data).await?;
                 self.container().exec(&dump::restore_services_command()).await.map(drop)
             }
@@ -87,7 +87,9 @@ impl ServerControl for Node {
         }
         match &self.port {
             ObserverClient::Broker(broker) => broker.ask().await.map_err(|e| e.to_string()),
-            ObserverClient::Ledger(database) => database.version().await.map_err(|e| e.to_string()),
+            ObserverClient::Database(database) => {
+                database.version().await.map_err(|e| e.to_string())
+            }
         }
     }
 

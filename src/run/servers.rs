@@ -271,7 +271,7 @@ impl Server {
     pub(crate) fn broker(&self) -> Result<&Arc<dyn Broker>, EnvError> {
         match &self.first_node().port {
             ObserverClient::Broker(broker) => Ok(broker),
-            ObserverClient::Ledger(_) => {
+            ObserverClient::Database(_) => {
                 Err(EnvError::new(self.name(), "this server is not a broker"))
             }
         }
@@ -280,7 +280,7 @@ impl Server {
     /// The runner's own client, if this is a database.
     pub(crate) fn effects_database(&self) -> Result<&EffectsDatabase, EnvError> {
         match &self.first_node().port {
-            ObserverClient::Ledger(database) => Ok(database),
+            ObserverClient::Database(database) => Ok(database),
             ObserverClient::Broker(_) => {
                 Err(EnvError::new(self.name(), "this server is not a database"))
             }
@@ -390,7 +390,7 @@ async fn finish_boot(
     timeout: Duration,
 ) -> Result<(Attestation, u64), EnvError> {
     try_join_all(nodes.iter().map(|node| node.wait_until_ready(timeout))).await?;
-    if let ObserverClient::Ledger(database) = &nodes[0].port {
+    if let ObserverClient::Database(database) = &nodes[0].port {
         database.create_worker_role().await?;
     }
     let boot_ms = millis(started.elapsed());
@@ -428,8 +428,8 @@ async fn resolve_images(
     for version in key.versions() {
         // Ports are chosen later, because another process could take them during a long pull.
         let member = ClusterMember::of_pulsar("", key.nodes).last();
-        let seat = member.filter(|_| key.is_pulsar_cluster());
-        let spec = server_spec(&version, ServerAddresses { seat, ..NO_ADDRESSES })?;
+        let member = member.filter(|_| key.is_pulsar_cluster());
+        let spec = server_spec(&version, ServerAddresses { member, ..NO_ADDRESSES })?;
         let image = image::resolve(engine, &spec, setup.images, setup.recipes.as_deref()).await?;
         images.insert(version.pin, image);
     }
@@ -438,7 +438,7 @@ async fn resolve_images(
 
 /// Placeholder addresses, for a container spec of which only the image is needed.
 pub const NO_ADDRESSES: ServerAddresses =
-    ServerAddresses { link: 0, behind_link: 0, observer: 0, seat: None };
+    ServerAddresses { link: 0, behind_link: 0, observer: 0, member: None };
 
 /// The container spec for any kind of server. Fails if a setting cannot be passed to the server.
 pub fn server_spec(key: &ServerKey, addresses: ServerAddresses) -> Result<ServerSpec, EnvError> {

@@ -80,8 +80,8 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
     let known = KnownIssues::for_cell(cell, subject, run);
     let obstacle = incomplete_sweep(cell, units).or(control_problem);
     let obstacle = obstacle.or_else(|| questions::obstacle(cell, units));
-    let mut verdict =
-        decide(cell, units, obstacle, &known, &details.marks).unwrap_or_else(Verdict::inconclusive);
+    let mut verdict = decide(cell, units, obstacle, &known, &details.anomalies)
+        .unwrap_or_else(Verdict::inconclusive);
     let notes = CellNotes::of(cell, units, verdict.outcome);
     if let Some(subject) = subject
         && verdict.outcome != Outcome::Inconclusive
@@ -119,7 +119,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         reason: verdict.reason,
         hazard_shown: verdict.expected_loss,
         unsupported: cell.unsupported.clone(),
-        marks: details.marks,
+        anomalies: details.anomalies,
         duration_ms: subject_runs.map(|unit| unit.duration_ms).fold(0, u64::saturating_add),
         counts: details.counts,
         ages: details.durations,
@@ -133,7 +133,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         rate,
         waits: waits.map(|wait| (wait.what.clone(), wait.ms)).collect(),
         histories: history_refs(cell, fault_free_failure.map(|failed| &failed.unit.id), run),
-        course: details.timeline,
+        timeline: details.timeline,
         reproduce: rerun_command(cell, run),
         notes,
     }
@@ -181,7 +181,7 @@ fn decide(
     units: &JudgedUnits<'_>,
     obstacle: Option<EvidenceProblem>,
     known: &Result<KnownIssues, EvidenceProblem>,
-    marks: &EventAnomalies,
+    anomalies: &EventAnomalies,
 ) -> Result<Verdict, EvidenceProblem> {
     if let Some(lack) = &cell.unsupported {
         let reason = format!("requires {}: {}", lack.capability, lack.reason);
@@ -232,7 +232,7 @@ fn decide(
     } else if let Some(finding) = prevented.first() {
         Verdict::new(Outcome::Pass, server_config::describe_prevention(subject, finding))
     } else {
-        pass_verdict(cell, subject, marks)
+        pass_verdict(cell, subject, anomalies)
     };
     if let Some(rate) = repetitions.report(&known.excused_checks()) {
         verdict.prepend_pass_rate(&rate);
@@ -300,7 +300,7 @@ fn judge_controls(
 }
 
 /// A pass, unless a hazard scenario did not observe the loss that it expects.
-fn pass_verdict(cell: &Cell, subject: &JudgedUnit<'_>, marks: &EventAnomalies) -> Verdict {
+fn pass_verdict(cell: &Cell, subject: &JudgedUnit<'_>, anomalies: &EventAnomalies) -> Verdict {
     let examined: u64 = subject.findings.iter().map(|finding| finding.examined).sum();
     let confirmed = subject.faults.iter().filter(|fault| fault.landed).count();
     let caught = cell.controls.len();
@@ -317,7 +317,7 @@ fn pass_verdict(cell: &Cell, subject: &JudgedUnit<'_>, marks: &EventAnomalies) -
     if cell.hazard {
         // All checks passed, so the events that they name are the expected losses.
         let named_by_checks = subject.findings.iter().flat_map(|finding| &finding.events);
-        let lost: BTreeSet<&String> = named_by_checks.chain(&marks.lost).collect();
+        let lost: BTreeSet<&String> = named_by_checks.chain(&anomalies.lost).collect();
         if lost.is_empty() {
             let reason = "the expected loss was not observed: no event was lost or deleted";
             return Verdict::inconclusive(EvidenceProblem::new(Cause::NothingExamined, reason));
@@ -337,9 +337,9 @@ pub(super) fn truncate_event_lists(cell: &mut CellReport) {
             *events = events.iter().take(MAX_LISTED_EVENTS).cloned().collect();
         }
     };
-    truncate(&mut cell.marks.lost, "lost", &mut cell.reason);
-    truncate(&mut cell.marks.doubled, "duplicated", &mut cell.reason);
-    truncate(&mut cell.marks.reordered, "reordered", &mut cell.reason);
+    truncate(&mut cell.anomalies.lost, "lost", &mut cell.reason);
+    truncate(&mut cell.anomalies.duplicated, "duplicated", &mut cell.reason);
+    truncate(&mut cell.anomalies.reordered, "reordered", &mut cell.reason);
     let control_findings = cell.controls.iter_mut().filter_map(|control| control.finding.as_mut());
     for finding in cell.findings.iter_mut().chain(control_findings) {
         truncate(&mut finding.events, "affected", &mut finding.observed);

@@ -107,18 +107,20 @@ pub(super) fn nearest_fault(
     judged: &JudgedUnit<'_>,
     loaded: &LoadedHistory<'_>,
     timeline: &Timeline,
-    marks: &EventAnomalies,
+    anomalies: &EventAnomalies,
 ) -> Result<Option<NearestFault>, LoadError> {
     let has_failed = |event: &&String| {
-        marks.lost.contains(*event)
-            || marks.doubled.contains(*event)
+        anomalies.lost.contains(*event)
+            || anomalies.duplicated.contains(*event)
             || judged.failed_findings().any(|finding| finding.events.contains(*event))
     };
-    let event = judged.unit.chaos().and(timeline.told.first()).filter(has_failed);
+    let event = judged.unit.chaos().and(timeline.shown_events.first()).filter(has_failed);
     let Some(event) = event else { return Ok(None) };
     let excerpt = loaded.excerpt(std::slice::from_ref(event))?;
     let history: &History = &excerpt;
-    let Some((moment_us, moment)) = decisive_moment(history, event, marks) else { return Ok(None) };
+    let Some((moment_us, moment)) = decisive_moment(history, event, anomalies) else {
+        return Ok(None);
+    };
     let at_the_event = faults_at_event(history, event);
     let windows = fault_windows(history.records());
     let confirmed = windows.iter().filter_map(|window| {
@@ -144,7 +146,7 @@ pub(super) fn nearest_fault(
 fn decisive_moment(
     history: &History,
     event: &str,
-    marks: &EventAnomalies,
+    anomalies: &EventAnomalies,
 ) -> Option<(u64, &'static str)> {
     let mut commit_times = Vec::new();
     let mut publish_times = Vec::new();
@@ -163,7 +165,7 @@ fn decisive_moment(
         }
     }
     let delivery_times = history.delivery_times(event);
-    let is_duplicated = marks.doubled.contains(event);
+    let is_duplicated = anomalies.duplicated.contains(event);
     let moments = [
         (commit_times.first().filter(|_| is_duplicated), "its first commit"),
         (delivery_times.first().filter(|_| is_duplicated), "its first delivery"),
@@ -178,7 +180,7 @@ fn faults_at_event<'a>(history: &'a History, event: &String) -> BTreeSet<&'a Str
     let faults = history.global_events().filter_map(|record| {
         let Event::Fault(step) = record else { return None };
         let is_at_event = match &step.stage {
-            FaultStage::FrameStruck { events, .. } => events.contains(event),
+            FaultStage::FrameInjected { events, .. } => events.contains(event),
             FaultStage::Republished { event: republished, .. } => republished == event,
             _ => false,
         };

@@ -73,9 +73,10 @@ fn confirm_caught(
         }
         return Ok(format!("{check} failed without {event}"));
     }
-    let Some(affected) = judged.affected_events.get(&control.strikes).filter(|ids| !ids.is_empty())
+    let Some(affected) =
+        judged.affected_events.get(&control.fails_on).filter(|ids| !ids.is_empty())
     else {
-        return uncaught(format!("its defect affects no events (set `{}`)", control.strikes));
+        return uncaught(format!("its defect affects no events (set `{}`)", control.fails_on));
     };
     if failures.is_empty() {
         let observed = findings_of_check.next().map(describe_finding);

@@ -105,8 +105,8 @@ pub(super) fn build_crash_map(
 fn observed_harms(subject: &JudgedUnit<'_>, report: &CellReport) -> BTreeSet<Harm> {
     let Some(history) = &subject.history else { return BTreeSet::new() };
     let harms = [
-        (Harm::Lost, !report.marks.lost.is_empty()),
-        (Harm::DuplicateEffect, !report.marks.doubled.is_empty()),
+        (Harm::Lost, !report.anomalies.lost.is_empty()),
+        (Harm::DuplicateEffect, !report.anomalies.duplicated.is_empty()),
         (Harm::Conflict, report.counts.conflicts.is_some_and(|conflicts| conflicts.value > 0)),
         (Harm::Stuck, settle_step_done(history, SettleStep::Expected) == Some(false)),
         (Harm::DuplicateDelivery, subject.details.is_redelivered),

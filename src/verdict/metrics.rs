@@ -23,7 +23,7 @@ use crate::names::{CallOutcome, EvidenceSource, Operation, TopicRole};
 /// The anomalies and raw counts of a history, or of some of its slices.
 #[derive(Default)]
 pub(super) struct EventCounters {
-    pub marks: EventAnomalies,
+    pub anomalies: EventAnomalies,
     pub metrics: Metrics,
     pub successes: Vec<ClientSuccess>,
     /// Publish calls that ended without a response from the broker.
@@ -71,11 +71,11 @@ impl EventCounters {
             dead_lettered: dead_lettered.len() as u64,
             ..Self::default()
         };
-        counters.marks.reordered = reordered_events(history);
+        counters.anomalies.reordered = reordered_events(history);
         for ((event, _), effects) in history.cached(audited_changes).iter() {
             if effects.made > 1 {
                 counters.duplicates += effects.made - 1;
-                counters.marks.doubled.insert(event.clone());
+                counters.anomalies.duplicated.insert(event.clone());
             }
         }
         let request_statuses = request_status_by_event(history);
@@ -91,16 +91,16 @@ impl EventCounters {
             counters.backlog += u64::from(account.dispositions.contains(&Disposition::Backlog));
             if matches!(account.fate, EventFate::Lost(_)) {
                 counters.lost += 1;
-                counters.marks.lost.insert(event.clone());
+                counters.anomalies.lost.insert(event.clone());
             }
         }
         counters
     }
 
     pub(super) fn merge(&mut self, slice: Self) {
-        self.marks.lost.extend(slice.marks.lost);
-        self.marks.doubled.extend(slice.marks.doubled);
-        self.marks.reordered.extend(slice.marks.reordered);
+        self.anomalies.lost.extend(slice.anomalies.lost);
+        self.anomalies.duplicated.extend(slice.anomalies.duplicated);
+        self.anomalies.reordered.extend(slice.anomalies.reordered);
         self.metrics.merge(slice.metrics);
         self.successes.extend(slice.successes);
         self.refused.extend(slice.refused);
@@ -190,15 +190,15 @@ pub(super) fn reported_counts(
         ..Counts::default()
     };
     if final_reads_done(history) {
-        counts.effects = sourced(metrics.effects, EvidenceSource::Ledger);
-        counts.duplicates = sourced(counters.duplicates, EvidenceSource::Ledger);
-        counts.conflicts = sourced(counters.conflicts, EvidenceSource::Ledger);
+        counts.effects = sourced(metrics.effects, EvidenceSource::Database);
+        counts.duplicates = sourced(counters.duplicates, EvidenceSource::Database);
+        counts.conflicts = sourced(counters.conflicts, EvidenceSource::Database);
     }
     if metrics.read_error.is_none() {
         let has_offsets = history.self_managed_destinations().next().is_none();
         counts.backlog = sourced(counters.backlog, EvidenceSource::Broker).filter(|_| has_offsets);
-        counts.lost = sourced(counters.lost, EvidenceSource::Ledger);
-        counts.unresolved = sourced(metrics.unresolved.len() as u64, EvidenceSource::Ledger);
+        counts.lost = sourced(counters.lost, EvidenceSource::Database);
+        counts.unresolved = sourced(metrics.unresolved.len() as u64, EvidenceSource::Database);
         if counts.dead_letters_ever.is_some() {
             counts.dead_letters_unresolved =
                 sourced(metrics.unresolved_dead_letters.len() as u64, EvidenceSource::Broker);

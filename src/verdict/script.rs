@@ -42,17 +42,17 @@ pub(super) fn judge<'a>(
 ) -> JudgedUnit<'a> {
     let findings = promises::examine(&model_setup(unit, script, history), script, history);
     let observed = Observations::from_history(history);
-    let marks = observed.anomalies(&findings);
+    let anomalies = observed.anomalies(&findings);
     let mut judged = JudgedUnit::with_problems(unit, find_script_problems(unit, run_id, history));
     judged.details = UnitDetails {
-        counts: observed.counts(&findings, &marks),
+        counts: observed.counts(&findings, &anomalies),
         timeline: script_timeline(history, &findings, observed.events_by_delivery_count()),
         is_redelivered: observed.deliveries.values().any(|count| *count > 1),
-        marks,
+        anomalies,
         ..UnitDetails::default()
     };
     judged.history = Some(history.outline());
-    judged.affected_events.insert(EventSet::Struck, discarded_events(script, history));
+    judged.affected_events.insert(EventSet::Affected, discarded_events(script, history));
     judged.faults = fault_reports(script, history);
     judged.incomplete = observed.missing_for_pass(&findings);
     judged.findings = findings;
@@ -186,12 +186,12 @@ impl<'a> Observations<'a> {
         lost.extend(lost_writes);
         EventAnomalies {
             lost,
-            doubled: failed_events(findings, &["stays_acknowledged", "no_needless_redelivery"]),
+            duplicated: failed_events(findings, &["stays_acknowledged", "no_needless_redelivery"]),
             reordered: failed_events(findings, &["ordered"]),
         }
     }
 
-    fn counts(&self, findings: &[Finding], marks: &EventAnomalies) -> Counts {
+    fn counts(&self, findings: &[Finding], anomalies: &EventAnomalies) -> Counts {
         if self.sent.is_empty() {
             return Counts::default();
         }
@@ -209,7 +209,7 @@ impl<'a> Observations<'a> {
         let decided_delivery = findings.iter().find(|finding| {
             finding.check == "delivered" && finding.result != FindingResult::Indeterminate
         });
-        let lost = marks.lost.len() as u64;
+        let lost = anomalies.lost.len() as u64;
         let dead_letters = self.dead_letters.as_ref().map(|events| events.len() as u64);
         Counts {
             published: claimed(published),

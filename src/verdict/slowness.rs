@@ -38,7 +38,7 @@ pub(super) fn withdraw_violations(
     // Row counts prove nothing about a service that is judged by its final state.
     let is_lost_or_duplicated = |event: &String| {
         unit.state_check().is_none()
-            && (anomalies.lost.contains(event) || anomalies.doubled.contains(event))
+            && (anomalies.lost.contains(event) || anomalies.duplicated.contains(event))
     };
     for finding in findings {
         let check = finding.check.as_str();

@@ -298,13 +298,13 @@ pub(crate) fn guarantees_order(unit: &Unit) -> bool {
 /// An event may write any number of rows, so only the comparison shows losses and duplicates.
 pub(super) fn replace_counts(
     attribution: &EventAttribution,
-    marks: &mut EventAnomalies,
+    anomalies: &mut EventAnomalies,
     counts: &mut Counts,
 ) {
-    marks.lost = attribution.lost.clone();
-    marks.doubled = attribution.duplicated.clone();
+    anomalies.lost = attribution.lost.clone();
+    anomalies.duplicated = attribution.duplicated.clone();
     let from_database = |events: usize| {
-        let count = SourcedCount { value: events as u64, grade: EvidenceSource::Ledger };
+        let count = SourcedCount { value: events as u64, grade: EvidenceSource::Database };
         attribution.is_complete.then_some(count)
     };
     counts.lost = from_database(attribution.lost.len());

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use self::entries::{frame_entries, lanes_and_entries};
+use self::entries::{frame_entries, participants_and_entries};
 use self::service::ServiceTimeline;
 use super::{EventAnomalies, SourcedCount};
 use crate::checks::deliveries::count_deliveries;
@@ -36,16 +36,20 @@ const MAX_ENTRIES: usize = 56;
 #[serde(deny_unknown_fields)]
 pub struct Timeline {
     /// The participants: the workers that publish, the broker, the other workers, the database.
-    pub lanes: Vec<String>,
+    #[serde(rename = "lanes")]
+    pub participants: Vec<String>,
     /// The entries, in the order of their times.
-    pub moments: Vec<TimelineEntry>,
+    #[serde(rename = "moments")]
+    pub entries: Vec<TimelineEntry>,
     /// The frames between the workers and the broker around the faults, and those faults.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub frames: Vec<TimelineEntry>,
     /// The events that the timeline shows, starting with those that have a problem.
-    pub told: Vec<String>,
+    #[serde(rename = "told")]
+    pub shown_events: Vec<String>,
     /// The number of notable events that did not fit.
-    pub untold: u64,
+    #[serde(rename = "untold")]
+    pub omitted_events: u64,
     /// The number of events for each number of deliveries to consumers.
     pub attempts: BTreeMap<u64, u64>,
     /// The final states for each destination. Empty if the final reads were not done.
@@ -60,7 +64,8 @@ pub struct TimelineEntry {
     pub at_us: u64,
     pub kind: TimelineEntryKind,
     /// The index of the participant that acted. `None` if the entry concerns all of them.
-    pub lane: Option<usize>,
+    #[serde(rename = "lane")]
+    pub from: Option<usize>,
     /// The index of the participant that it acted on.
     pub to: Option<usize>,
     pub events: Vec<String>,
@@ -177,12 +182,12 @@ pub(super) fn build_timeline(
     scope: Option<&Scope>,
     totals: TimelineTotals,
     findings: &[Finding],
-    marks: &EventAnomalies,
+    anomalies: &EventAnomalies,
 ) -> Result<Timeline, LoadError> {
-    let (mut events, notable_count) = notable_events(loaded.global(), &totals, findings, marks);
+    let (mut events, notable_count) = notable_events(loaded.global(), &totals, findings, anomalies);
     let has_service = unit.programs().next().is_some();
     if has_service {
-        let featured = service::featured_event(unit, loaded.global(), findings, marks);
+        let featured = service::featured_event(unit, loaded.global(), findings, anomalies);
         events = featured.into_iter().chain(events).take(1).collect();
     }
     let excerpt = loaded.excerpt(&events)?;
@@ -194,22 +199,22 @@ pub(super) fn build_timeline(
         let account = totals.key_dependent_accounts.get(key).unwrap_or(account);
         accounts.insert(key.clone(), account.clone());
     }
-    let (lanes, entries) = if has_service && let [event] = events.as_slice() {
+    let (participants, entries) = if has_service && let [event] = events.as_slice() {
         // Only a fault-free run shows which writes are heartbeats.
         let check_in_tables = &BTreeSet::new();
-        ServiceTimeline { unit, history, event, findings, marks, check_in_tables }
-            .lanes_and_entries(&accounts)
+        ServiceTimeline { unit, history, event, findings, anomalies, check_in_tables }
+            .participants_and_entries(&accounts)
     } else {
         fit_events(unit, history, &mut events, &accounts)
     };
     let balances =
         scope.map_or_else(Vec::new, |_| final_state_counts(totals.states_by_destination));
     Ok(Timeline {
-        frames: frame_entries(history, &lanes, &entries),
-        lanes,
-        moments: omit_middle(entries),
-        untold: (notable_count - events.len()) as u64,
-        told: events,
+        frames: frame_entries(history, &participants, &entries),
+        participants,
+        entries: omit_middle(entries),
+        omitted_events: (notable_count - events.len()) as u64,
+        shown_events: events,
         attempts: totals.events_by_delivery_count,
         balances,
     })
@@ -223,12 +228,12 @@ fn fit_events(
     accounts: &EventAccounts,
 ) -> (Vec<String>, Vec<TimelineEntry>) {
     loop {
-        let (lanes, mut entries) = lanes_and_entries(history, events, accounts);
+        let (participants, mut entries) = participants_and_entries(history, events, accounts);
         if unit.chaos().is_some() && entries.len() > MAX_ENTRIES {
             entries = keep_near_events(events, entries);
         }
         if entries.len() <= MAX_ENTRIES || events.len() <= 1 {
-            return (lanes, entries);
+            return (participants, entries);
         }
         events.truncate(events.len().div_ceil(2));
     }
@@ -255,7 +260,7 @@ fn notable_events(
     history: &History,
     totals: &TimelineTotals,
     findings: &[Finding],
-    marks: &EventAnomalies,
+    anomalies: &EventAnomalies,
 ) -> (Vec<String>, usize) {
     let events_with = |result: FindingResult| {
         let findings = findings.iter().filter(move |finding| finding.result == result);
@@ -264,11 +269,11 @@ fn notable_events(
     let affected = history.affected_events();
     let mut seen = BTreeSet::new();
     let mut notable: Vec<&String> = events_with(FindingResult::Violated)
-        .chain(&marks.lost)
-        .chain(&marks.doubled)
+        .chain(&anomalies.lost)
+        .chain(&anomalies.duplicated)
         .chain(events_with(FindingResult::Indeterminate))
         .chain(affected.keys())
-        .chain(&marks.reordered)
+        .chain(&anomalies.reordered)
         .chain(&totals.redelivered)
         .chain(totals.dead_lettered.values())
         .filter(|event| seen.insert(*event))
@@ -306,7 +311,7 @@ fn final_state_counts(by_destination: BTreeMap<String, CountsByState>) -> Vec<Fi
 fn final_state(account: &EventAccount) -> Option<(String, EvidenceSource)> {
     let is_in_broker = account.dispositions.contains(&Disposition::Backlog)
         || account.dispositions.contains(&Disposition::DeadLettered);
-    let source = if is_in_broker { EvidenceSource::Broker } else { EvidenceSource::Ledger };
+    let source = if is_in_broker { EvidenceSource::Broker } else { EvidenceSource::Database };
     match account.fate {
         EventFate::MayExist => None,
         EventFate::Lost(_) => Some((String::from("lost"), source)),
@@ -324,8 +329,8 @@ fn describe_dispositions(account: &EventAccount) -> String {
     names.collect::<Vec<_>>().join(" and ")
 }
 
-fn entry(at_us: u64, kind: TimelineEntryKind, lane: Option<usize>, words: String) -> TimelineEntry {
-    TimelineEntry { at_us, kind, lane, to: None, events: Vec::new(), words }
+fn entry(at_us: u64, kind: TimelineEntryKind, from: Option<usize>, words: String) -> TimelineEntry {
+    TimelineEntry { at_us, kind, from, to: None, events: Vec::new(), words }
 }
 
 #[cfg(test)]
@@ -337,7 +342,7 @@ mod tests {
         let fault_entry = |at_us: u64| TimelineEntry {
             at_us,
             kind: TimelineEntryKind::Fault,
-            lane: None,
+            from: None,
             to: None,
             events: vec![at_us.to_string()],
             words: String::new(),

@@ -64,7 +64,7 @@ pub(super) struct JudgedUnit<'a> {
 /// What reports show of a unit besides its findings.
 #[derive(Debug, Clone, Default)]
 pub(super) struct UnitDetails {
-    pub marks: EventAnomalies,
+    pub anomalies: EventAnomalies,
     pub counts: Counts,
     pub durations: Durations,
     pub timeline: Timeline,
@@ -130,7 +130,7 @@ impl<'a> JudgedUnit<'a> {
         }
         let controls = plan.cells.iter().flat_map(|cell| &cell.controls);
         let controls = controls.filter(|control| control.unit == unit.id);
-        let affected_sets = controls.map(|control| control.strikes).collect();
+        let affected_sets = controls.map(|control| control.fails_on).collect();
         let mut facts = UnitFacts::collect(unit, &run.id, loaded, &affected_sets)?;
         let history = loaded.global();
         let property = plan.cells.first().map_or("", |cell| &cell.property);
@@ -149,28 +149,29 @@ impl<'a> JudgedUnit<'a> {
             ..Self::with_problems(unit, facts.problems)
         };
         judged.findings.extend(facts.findings);
-        judged.adjust_problems(&facts.counters.marks);
+        judged.adjust_problems(&facts.counters.anomalies);
         let unfinished = facts.backlog.into_unfinished_work(unit, history, setting_names);
         let unfinished = unfinished.filter(|_| !state::rests_at_bad_message(unit, history));
         let unfinished = unfinished.or_else(|| super::idle_member::crash_loop(unit, history));
         let quiet_ms = unfinished.as_ref().map(|work| work.quiet_ms);
-        judged.allow_for_slowness(history, run.host.cpus, unfinished, &facts.counters.marks);
+        judged.allow_for_slowness(history, run.host.cpus, unfinished, &facts.counters.anomalies);
         judged.look_for_hang(history, run.host.cpus, quiet_ms, &facts.counters);
 
         let mut counts = metrics::reported_counts(history, &facts.counters, &judged.findings);
         let unpublished =
             if unit.takes_requests() { String::new() } else { facts.counters.unpublished_note() };
-        let mut marks = facts.counters.marks;
+        let mut anomalies = facts.counters.anomalies;
         if let Some(attribution) = &judged.state {
-            state::replace_counts(attribution, &mut marks, &mut counts);
+            state::replace_counts(attribution, &mut anomalies, &mut counts);
         }
         let scope = judged.state.is_none().then_some(&unit.scope);
-        let timeline = build_timeline(unit, loaded, scope, facts.totals, &judged.findings, &marks)?;
+        let timeline =
+            build_timeline(unit, loaded, scope, facts.totals, &judged.findings, &anomalies)?;
         judged.details = UnitDetails {
-            nearest_fault: chaos::nearest_fault(&judged, loaded, &timeline, &marks)?,
+            nearest_fault: chaos::nearest_fault(&judged, loaded, &timeline, &anomalies)?,
             timeline,
             durations: metrics::reported_durations(facts.counters.metrics.longest, facts.outages),
-            marks,
+            anomalies,
             counts,
             unpublished,
             is_redelivered: facts.is_redelivered,
@@ -182,7 +183,7 @@ impl<'a> JudgedUnit<'a> {
     }
 
     /// Adds and removes the problems that depend on findings.
-    fn adjust_problems(&mut self, marks: &EventAnomalies) {
+    fn adjust_problems(&mut self, anomalies: &EventAnomalies) {
         if let Some(problem) = slowness::allow_for_late_crash(self.unit, &mut self.findings) {
             self.incomplete = Some(problem);
         }
@@ -196,7 +197,7 @@ impl<'a> JudgedUnit<'a> {
             let problem = EvidenceProblem::new(Cause::Environment, describe_finding(finding));
             self.problems.push(problem.with_ground(Ground::ProxyBypass(finding.clone())));
         }
-        let has_failed_during_cut = is_lost_during_cut(self.unit, &self.faults, marks)
+        let has_failed_during_cut = is_lost_during_cut(self.unit, &self.faults, anomalies)
             && self.findings.iter().any(is_failed);
         // A fault that never fired has nothing to heal.
         if has_failed_during_cut || self.unfired.is_some() {
@@ -210,7 +211,7 @@ impl<'a> JudgedUnit<'a> {
         history: &History,
         cpus: u32,
         unfinished: Option<UnfinishedWork>,
-        marks: &EventAnomalies,
+        anomalies: &EventAnomalies,
     ) {
         // A negative control only has to show that the check notices work that was left undone.
         let is_control = matches!(self.unit.kind, UnitKind::Control(_));
@@ -228,7 +229,7 @@ impl<'a> JudgedUnit<'a> {
             work => self.stalled = work.filter(|work| work.state >= WorkState::Stalled),
         }
         let Some((late_events, problem)) = late else { return };
-        slowness::withdraw_violations(self.unit, marks, &late_events, &mut self.findings);
+        slowness::withdraw_violations(self.unit, anomalies, &late_events, &mut self.findings);
         // A phase may be meant to time out, with checks that expect the backlog.
         let all_passed = self.findings.iter().all(|finding| finding.result == FindingResult::Holds);
         if all_passed && !was_cut_short && !self.unit.scope.drained {
@@ -400,12 +401,12 @@ impl<'a> JudgedUnit<'a> {
 
 /// Whether events were lost, and only network faults are not confirmed as healed. A consumer
 /// that drops its work never reconnects, so no traffic can confirm the heal.
-fn is_lost_during_cut(unit: &Unit, reports: &[FaultReport], marks: &EventAnomalies) -> bool {
+fn is_lost_during_cut(unit: &Unit, reports: &[FaultReport], anomalies: &EventAnomalies) -> bool {
     let faults = unit.scope.faults.iter().zip(reports);
     let mut unhealed = faults.filter(|(_, report)| report.healed == Some(false)).peekable();
     unhealed.peek().is_some()
         && unhealed.all(|(fault, _)| matches!(fault, FaultSpec::Cut(_)))
-        && !marks.lost.is_empty()
+        && !anomalies.lost.is_empty()
 }
 
 pub(super) fn describe_finding(finding: &Finding) -> String {

@@ -63,7 +63,7 @@ pub(crate) enum WorkerMessage {
 #[derive(Debug)]
 pub(crate) struct OutputConfig<'a> {
     /// The channel for its messages and its exit.
-    pub(crate) said: UnboundedSender<WorkerMessage>,
+    pub(crate) messages: UnboundedSender<WorkerMessage>,
     /// The most messages that it may send. `None` for an unmodified service, whose stdout is
     /// written to a file next to its log.
     pub(crate) claims_max: Option<u64>,
@@ -108,7 +108,7 @@ impl LiveWorker {
     ) -> Result<Self, EnvError> {
         let context = format!("worker {process}");
         let error = |e: std::io::Error| EnvError::new(&context, e);
-        let OutputConfig { said: sender, claims_max: limit, log } = output;
+        let OutputConfig { messages: sender, claims_max: limit, log } = output;
         let stdout_log = match limit {
             Some(_) => None,
             None => Some(LogFile::create(&log.with_extension("stdout")).map_err(error)?),
@@ -219,7 +219,7 @@ impl LiveWorker {
     /// Whether the socket's owner is this process or one of its descendants.
     pub(crate) fn owns_socket(&self, owner: &SocketOwner) -> bool {
         // An owner without a tag can still be the process itself, if it cleared its environment.
-        owner.mark.as_ref().map_or_else(|| owner.is_process(self.pid), |tag| *tag == self.tag)
+        owner.tag.as_ref().map_or_else(|| owner.is_process(self.pid), |tag| *tag == self.tag)
     }
 
     /// Sends SIGSTOP to its process tree, and returns the number of signals sent.

@@ -61,7 +61,7 @@ fn violated_check_fails_the_cell() {
     fixture.edit_history(SUBJECT, add_duplicate_effect);
     let report = fixture.report();
     assert_outcome(&report.cells[0], Outcome::Fail, None, "effects: expected exactly 1");
-    assert!(report.cells[0].marks.doubled.contains(&event_id(1)));
+    assert!(report.cells[0].anomalies.duplicated.contains(&event_id(1)));
     assert_eq!((report.exit_code(), report.summary.fail), (1, 1));
 }
 
@@ -188,10 +188,10 @@ fn uncaught_control_makes_the_cell_inconclusive() {
         fixture.cell_mut().controls[0].caught_by = String::from("conserved");
     });
     assert_inconclusive(cause, "effects did not fail on e-0001", |fixture| {
-        fixture.cell_mut().controls[0].strikes = EventSet::All;
+        fixture.cell_mut().controls[0].fails_on = EventSet::All;
     });
     assert_inconclusive(cause, "affects no events (set `poison`)", |fixture| {
-        fixture.cell_mut().controls[0].strikes = EventSet::Poison;
+        fixture.cell_mut().controls[0].fails_on = EventSet::Poison;
     });
     assert_inconclusive(cause, "effects also failed on e-0001,", |fixture| {
         fixture.edit_history(CONTROL, add_duplicate_effect)
@@ -281,7 +281,8 @@ fn control_run_as_a_cell_fails_if_caught_and_is_otherwise_inconclusive() {
 fn hazard_passes_only_if_the_expected_loss_is_observed() {
     let report = judge_cell(|fixture| {
         fixture.cell_mut().hazard = true;
-        fixture.unit_mut(SUBJECT).checks = vec![effects_check(EventSet::Struck, Bound::AtMost(0))];
+        fixture.unit_mut(SUBJECT).checks =
+            vec![effects_check(EventSet::Affected, Bound::AtMost(0))];
         let mut spec = kill_spec();
         spec.when.point = Failpoint::AckVisible;
         set_fault(fixture.unit_mut(SUBJECT), FaultSpec::Kill(spec));
@@ -304,7 +305,7 @@ fn hazard_passes_only_if_the_expected_loss_is_observed() {
     });
     assert_outcome(&report, Outcome::Pass, None, "checks passed");
     assert_eq!(report.hazard_shown.as_deref(), Some("expected loss observed: 1 event"));
-    assert_eq!(report.marks.lost.iter().collect::<Vec<_>>(), [&event_id(2)]);
+    assert_eq!(report.anomalies.lost.iter().collect::<Vec<_>>(), [&event_id(2)]);
     assert_eq!(report.counts.lost.unwrap().value, 1);
     assert_inconclusive(Cause::NothingExamined, "the expected loss was not observed", |fixture| {
         fixture.cell_mut().hazard = true;

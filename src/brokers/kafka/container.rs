@@ -107,7 +107,7 @@ pub(crate) fn server_spec(
         command: Vec::new(),
         env: environment(settings, &addresses)?,
         ports: vec![(addresses.behind_link, CLIENT_PORT), (addresses.observer, OBSERVER_PORT)],
-        seat: addresses.seat,
+        member: addresses.member,
         data_path: DATA_PATH.to_owned(),
         full_disk: FULL_DISK,
         contents: "/opt/kafka/libs/*.jar",
@@ -153,9 +153,9 @@ fn environment(
 /// Workers use the listener `LINK`, the runner uses `OBSERVER`, and brokers use `BROKER`. With only
 /// a mapped port, a broker could not reach itself and transactions would never commit.
 fn reserved_properties(addresses: &ServerAddresses) -> [(&'static str, String); RESERVED.len()] {
-    let ServerAddresses { link, observer, seat, .. } = addresses;
-    let (node_id, host, hosts) = match seat {
-        Some(seat) => (seat.number, seat.host_name(), seat.hosts.clone()),
+    let ServerAddresses { link, observer, member, .. } = addresses;
+    let (node_id, host, hosts) = match member {
+        Some(member) => (member.number, member.host_name(), member.hosts.clone()),
         None => (1, "localhost".to_owned(), vec!["localhost".to_owned()]),
     };
     let voters: Vec<String> =
@@ -225,7 +225,7 @@ mod tests {
     use crate::containers::spec::ClusterMember;
 
     const PORTS: ServerAddresses =
-        ServerAddresses { link: 20001, behind_link: 20002, observer: 20003, seat: None };
+        ServerAddresses { link: 20001, behind_link: 20002, observer: 20003, member: None };
 
     fn value<'a>(spec: &'a ServerSpec, name: &str) -> Vec<&'a str> {
         spec.env.iter().filter(|(key, _)| key == name).map(|(_, value)| value.as_str()).collect()
@@ -277,7 +277,7 @@ mod tests {
 
     #[test]
     fn brokers_of_a_cluster_form_a_quorum_and_each_has_a_replica() {
-        let addresses = ServerAddresses { seat: ClusterMember::all("k", 3).nth(1), ..PORTS };
+        let addresses = ServerAddresses { member: ClusterMember::all("k", 3).nth(1), ..PORTS };
         let spec = server_spec("4.3.1", &BTreeMap::new(), addresses).unwrap();
         assert_eq!(value(&spec, "KAFKA_NODE_ID"), ["2"]);
         assert_eq!(

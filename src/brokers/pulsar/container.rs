@@ -82,7 +82,7 @@ pub(crate) fn server_spec(
     settings: &BTreeMap<String, String>,
     addresses: ServerAddresses,
 ) -> Result<ServerSpec, InvalidSetting> {
-    let process = match &addresses.seat {
+    let process = match &addresses.member {
         Some(member) => roles::process(member, settings, &addresses)?,
         None => standalone(settings.clone(), &addresses)?,
     };
@@ -105,7 +105,7 @@ pub(crate) fn server_spec(
         command: vec![String::from("bash"), String::from("-c"), script],
         env,
         ports,
-        seat: addresses.seat,
+        member: addresses.member,
         data_path: "/pulsar/data".to_owned(),
         full_disk: FULL_DISK,
         contents: "/pulsar/lib/*.jar",
@@ -187,7 +187,7 @@ mod tests {
     use super::*;
 
     const PORTS: ServerAddresses =
-        ServerAddresses { link: 20001, behind_link: 20002, observer: 20003, seat: None };
+        ServerAddresses { link: 20001, behind_link: 20002, observer: 20003, member: None };
 
     fn spec(settings: &[(&str, &str)]) -> Result<ServerSpec, InvalidSetting> {
         let settings =

@@ -82,7 +82,7 @@ pub(crate) fn examine(spec: &StateSpec, history: &History) -> Option<Finding> {
         return None;
     }
     let expected = String::from("no rows from any query");
-    let mut tally = Tally::new(CHECK, expected, EvidenceSource::Ledger);
+    let mut tally = Tally::new(CHECK, expected, EvidenceSource::Database);
     for index in 0..query_count {
         let Some(result) = results(history).find(|result| result.index == index) else {
             tally.mark_check_undecided(format!("query {} did not run", index + 1));

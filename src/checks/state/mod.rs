@@ -295,7 +295,7 @@ impl StateSpec {
         Tally::new(
             self.name(),
             String::from("the final state of a fault-free run"),
-            EvidenceSource::Ledger,
+            EvidenceSource::Database,
         )
     }
 

@@ -36,7 +36,7 @@ pub(super) fn standstill(history: &History) -> Option<Standstill> {
     }
     // A fault can take the place of the first delivery.
     let is_delivery = |record: &Record| match &record.event {
-        Event::Fault(step) => matches!(step.stage, FaultStage::FrameStruck { .. }),
+        Event::Fault(step) => matches!(step.stage, FaultStage::FrameInjected { .. }),
         other => matches!(other, Event::Delivered { .. }),
     };
     let first_delivery = history.records().iter().position(is_delivery)?;

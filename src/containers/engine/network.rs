@@ -38,7 +38,7 @@ impl ServerContainer {
     /// Takes a container that will not start again off its cluster's network, and removes the
     /// network after the last one. The log remains.
     pub(crate) async fn release_network(&self) {
-        let Some(member) = &self.spec.seat else { return };
+        let Some(member) = &self.spec.member else { return };
         // A kept container cannot be started without its network.
         if self.keep == Keep::Everything {
             return;

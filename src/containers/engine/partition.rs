@@ -47,7 +47,7 @@ impl ServerContainer {
     }
 
     fn cluster_network(&self) -> Result<&str, EnvError> {
-        let network = self.spec.seat.as_ref().map(|member| member.network.as_str());
+        let network = self.spec.member.as_ref().map(|member| member.network.as_str());
         network.ok_or_else(|| failed("the broker is not in a cluster; set `topology.nodes`"))
     }
 

@@ -13,7 +13,7 @@ use std::path::PathBuf;
 
 use self::rates::FailureRates;
 use self::results::{RunsByScenario, VersionResults, first_sample};
-use self::search::{Mark, Search, release_numbers, versions_between};
+use self::search::{Judgement, Search, release_numbers, versions_between};
 use self::statistics::RunLimits;
 use self::target::Target;
 use super::pipeline::directory_lock::DirectoryLock;
@@ -147,36 +147,36 @@ impl Bisection<'_> {
             confirmed.map_err(|untested| untested.into_error("--good", good))?;
 
         let mut search = Search::over(versions.len());
-        let mut marks = BTreeMap::from([
-            (search.last_good, (Mark::Good, String::new())),
-            (search.first_bad, bad_results.mark(&rates.required_runs())),
+        let mut judgements = BTreeMap::from([
+            (search.last_good, (Judgement::Good, String::new())),
+            (search.first_bad, bad_results.judgement(&rates.required_runs())),
         ]);
         let mut error = None;
         while let Some(index) = search.candidate() {
             let required = rates.required_runs();
-            let (mark, reason) = match self.test(&versions[index], &required).await {
+            let (judgement, reason) = match self.test(&versions[index], &required).await {
                 Ok(results) => {
-                    let (mark, reason) = results.mark(&required);
-                    match mark {
-                        Mark::Good => last_good_results = results,
-                        Mark::Bad => rates.add_bad_version(&results),
-                        Mark::Skipped => {}
+                    let (judgement, reason) = results.judgement(&required);
+                    match judgement {
+                        Judgement::Good => last_good_results = results,
+                        Judgement::Bad => rates.add_bad_version(&results),
+                        Judgement::Skipped => {}
                     }
-                    (mark, reason)
+                    (judgement, reason)
                 }
-                Err(Untested::Skipped(reason)) => (Mark::Skipped, reason),
+                Err(Untested::Skipped(reason)) => (Judgement::Skipped, reason),
                 Err(Untested::Fatal(fatal)) => {
                     error = Some(fatal);
                     break;
                 }
             };
-            stderr::progress(options, &row(&versions[index], mark, &reason));
-            search.record(index, mark);
-            marks.insert(index, (mark, reason));
+            stderr::progress(options, &row(&versions[index], judgement, &reason));
+            search.record(index, judgement);
+            judgements.insert(index, (judgement, reason));
         }
         let mut summary = String::new();
-        for (index, (mark, reason)) in &marks {
-            let text = row(&versions[*index], *mark, reason);
+        for (index, (judgement, reason)) in &judgements {
+            let text = row(&versions[*index], *judgement, reason);
             let _ = writeln!(summary, "{}", text.lines().next().unwrap_or_default());
         }
         let (sentence, is_exact) = conclusion(name, &versions, &search);
@@ -404,11 +404,11 @@ fn attribute_to_option(option: &str, name: &str, version: &str, problems: &mut [
     }
 }
 
-fn row(version: &str, mark: Mark, reason: &str) -> String {
-    match mark {
-        Mark::Good => format!("{version:10} good"),
-        Mark::Bad => format!("{version:10} bad      {reason}"),
-        Mark::Skipped => format!("{version:10} skipped  {reason}"),
+fn row(version: &str, judgement: Judgement, reason: &str) -> String {
+    match judgement {
+        Judgement::Good => format!("{version:10} good"),
+        Judgement::Bad => format!("{version:10} bad      {reason}"),
+        Judgement::Skipped => format!("{version:10} skipped  {reason}"),
     }
 }
 
@@ -450,9 +450,9 @@ mod tests {
     #[test]
     fn a_skipped_neighbour_makes_the_conclusion_a_range() {
         for (versions, middle, ending, expected_exact) in [
-            (["1", "2", "3"], Mark::Bad, "first bad release: kafka 2 (last good: 1)", true),
-            (["3", "2", "1"], Mark::Good, "last bad release: kafka 1 (first good: 2)", true),
-            (["1", "2", "3"], Mark::Skipped, "first bad release is one of: 2, 3", false),
+            (["1", "2", "3"], Judgement::Bad, "first bad release: kafka 2 (last good: 1)", true),
+            (["3", "2", "1"], Judgement::Good, "last bad release: kafka 1 (first good: 2)", true),
+            (["1", "2", "3"], Judgement::Skipped, "first bad release is one of: 2, 3", false),
         ] {
             let mut search = Search::over(3);
             search.record(1, middle);

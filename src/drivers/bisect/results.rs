@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::search::Mark;
+use super::search::Judgement;
 use super::statistics::{RunCounts, RunLimits};
 use crate::names::Outcome;
 use crate::names::identity::CellId;
@@ -123,16 +123,16 @@ impl VersionResults {
     }
 
     /// One failure makes a version bad. It is good only if every scenario passed often enough.
-    pub(super) fn mark(&self, required: &RunsByScenario) -> (Mark, String) {
+    pub(super) fn judgement(&self, required: &RunsByScenario) -> (Judgement, String) {
         let worst_result = |key: &ScenarioKey| match self.results_of(key).min() {
             Some(result) => result.clone(),
             None => (Outcome::Unsupported, format!("{} does not support this version", key.name)),
         };
         let not_passed = required.iter().filter(|(key, runs)| !self.has_passed(key, **runs));
         match not_passed.map(|(key, _)| worst_result(key)).min() {
-            None => (Mark::Good, String::new()),
-            Some((Outcome::Fail, reason)) => (Mark::Bad, reason),
-            Some((_, reason)) => (Mark::Skipped, reason),
+            None => (Judgement::Good, String::new()),
+            Some((Outcome::Fail, reason)) => (Judgement::Bad, reason),
+            Some((_, reason)) => (Judgement::Skipped, reason),
         }
     }
 }
@@ -171,13 +171,13 @@ pub(super) mod tests {
     fn a_version_is_good_only_if_every_scenario_passes_often_enough() {
         let required = runs(&[("a", 2), ("b", 1)]);
         for (text, expected) in [
-            ("a:PP b:P other:F", Mark::Good),
-            ("a:PIP b:P", Mark::Good),
-            ("a:PPF b:I", Mark::Bad),
-            ("a:PI b:P", Mark::Skipped),
-            ("a:PP", Mark::Skipped),
+            ("a:PP b:P other:F", Judgement::Good),
+            ("a:PIP b:P", Judgement::Good),
+            ("a:PPF b:I", Judgement::Bad),
+            ("a:PI b:P", Judgement::Skipped),
+            ("a:PP", Judgement::Skipped),
         ] {
-            assert_eq!(results(text).mark(&required).0, expected, "{text}");
+            assert_eq!(results(text).judgement(&required).0, expected, "{text}");
         }
     }
 

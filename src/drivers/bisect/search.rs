@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Mark {
+pub(super) enum Judgement {
     Good,
     Bad,
     Skipped,
@@ -29,11 +29,11 @@ impl Search {
         untested.get(untested.len() / 2).copied()
     }
 
-    pub(super) fn record(&mut self, index: usize, mark: Mark) {
-        match mark {
-            Mark::Good => self.last_good = index,
-            Mark::Bad => self.first_bad = index,
-            Mark::Skipped => self.skipped.extend([index]),
+    pub(super) fn record(&mut self, index: usize, judgement: Judgement) {
+        match judgement {
+            Judgement::Good => self.last_good = index,
+            Judgement::Bad => self.first_bad = index,
+            Judgement::Skipped => self.skipped.extend([index]),
         }
     }
 }
@@ -108,8 +108,8 @@ mod tests {
             let (mut search, mut tested) = (Search::over(good + bad), BTreeSet::new());
             while let Some(index) = search.candidate() {
                 prop_assert!(tested.insert(index));
-                let mark = if index < good { Mark::Good } else { Mark::Bad };
-                search.record(index, if skipped.contains(&index) { Mark::Skipped } else { mark });
+                let judgement = if index < good { Judgement::Good } else { Judgement::Bad };
+                search.record(index, if skipped.contains(&index) { Judgement::Skipped } else { judgement });
             }
             prop_assert!(search.last_good < good && good <= search.first_bad);
             prop_assert!((search.last_good + 1..search.first_bad).all(|i| skipped.contains(&i)));

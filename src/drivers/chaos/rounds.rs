@@ -229,11 +229,14 @@ pub(super) enum Violation {
 
 /// The violations of a failed cell with their events, most serious first.
 fn violations(cell: &CellReport) -> impl Iterator<Item = (Violation, &BTreeSet<String>)> {
-    let marks = [(Violation::Lost, &cell.marks.lost), (Violation::Duplicated, &cell.marks.doubled)];
-    let marks = marks.into_iter().filter(|(_, events)| !events.is_empty());
+    let anomalies = [
+        (Violation::Lost, &cell.anomalies.lost),
+        (Violation::Duplicated, &cell.anomalies.duplicated),
+    ];
+    let anomalies = anomalies.into_iter().filter(|(_, events)| !events.is_empty());
     let failed = cell.findings.iter().filter(|finding| finding.result == FindingResult::Violated);
     let checks = failed.map(|finding| (Violation::Check(finding.check.clone()), &finding.events));
-    marks.chain(checks).filter(move |_| cell.outcome == Outcome::Fail)
+    anomalies.chain(checks).filter(move |_| cell.outcome == Outcome::Fail)
 }
 
 impl Violation {

@@ -27,7 +27,7 @@ pub(super) const SOURCE_EXTENSIONS: [&str; 14] =
     ["py", "js", "mjs", "cjs", "ts", "go", "java", "kt", "scala", "cs", "rs", "rb", "php", "ex"];
 
 /// Message handlers of frameworks, whose files need not name the broker. All marks are lower case.
-const HANDLER_MARKS: [&str; 9] = [
+const HANDLER_MARKERS: [&str; 9] = [
     "@streamlistener",
     "@incoming(",
     "@eventpattern",
@@ -38,9 +38,9 @@ const HANDLER_MARKS: [&str; 9] = [
     "public consumer<",
     ".subscriber(",
 ];
-const CLIENT_MARKS: [&str; 5] = ["kafka", "pulsar", "sarama", "franz-go", "faust"];
+const CLIENT_MARKERS: [&str; 5] = ["kafka", "pulsar", "sarama", "franz-go", "faust"];
 /// These count only in a file that names a client, because other libraries have them too.
-const CONSUMER_MARKS: [&str; 12] = [
+const CONSUMER_MARKERS: [&str; 12] = [
     "@kafkalistener",
     "@pulsarlistener",
     ".subscribe",
@@ -55,7 +55,7 @@ const CONSUMER_MARKS: [&str; 12] = [
     ".agent(",
 ];
 /// A dashboard may consume too, but it only displays the events.
-const DASHBOARD_MARKS: [&str; 3] = ["import streamlit", "import gradio", "from dash import"];
+const DASHBOARD_MARKERS: [&str; 3] = ["import streamlit", "import gradio", "from dash import"];
 
 pub(super) struct Repository {
     pub(super) root: PathBuf,
@@ -129,10 +129,10 @@ pub(super) fn read(file: &Path) -> String {
 
 fn consumes(source: &str) -> bool {
     let source = source.to_ascii_lowercase();
-    let has_any = |marks: &[&str]| marks.iter().any(|mark| source.contains(mark));
+    let has_any = |markers: &[&str]| markers.iter().any(|marker| source.contains(marker));
     let has_consumer =
-        has_any(&HANDLER_MARKS) || has_any(&CLIENT_MARKS) && has_any(&CONSUMER_MARKS);
-    has_consumer && !has_any(&DASHBOARD_MARKS)
+        has_any(&HANDLER_MARKERS) || has_any(&CLIENT_MARKERS) && has_any(&CONSUMER_MARKERS);
+    has_consumer && !has_any(&DASHBOARD_MARKERS)
 }
 
 /// The regular files, breadth first and without hidden ones. Symlinks are not followed.

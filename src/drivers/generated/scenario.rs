@@ -131,7 +131,7 @@ impl Scenario {
             id: id.to_owned(),
             defect,
             caught_by: caught_by.to_owned(),
-            strikes: affected,
+            fails_on: affected,
             brokers: Vec::new(),
             change: ControlOverrides {
                 workers: BTreeMap::new(),

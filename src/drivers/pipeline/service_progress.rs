@@ -35,7 +35,7 @@ impl ServiceProgress {
             ProgressEvent::WorkerBuilt { .. }
             | ProgressEvent::UnitPhase { .. }
             | ProgressEvent::UnitEnded { ending: UnitEnding::Cancelled, .. } => return None,
-            ProgressEvent::FaultStruck { unit, .. }
+            ProgressEvent::FaultInjected { unit, .. }
             | ProgressEvent::UnitStatus { unit, .. }
             | ProgressEvent::UnitEnded { unit, .. } => *unit = name_of(unit),
             _ => {}

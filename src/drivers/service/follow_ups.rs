@@ -106,7 +106,7 @@ fn as_it_ran(mut scenario: Scenario, history: &History) -> Prelude {
     {
         let stages = history.fault_steps(&fault.id);
         let attempts =
-            stages.filter(|(_, stage)| matches!(stage, FaultStage::FrameStruck { .. })).count();
+            stages.filter(|(_, stage)| matches!(stage, FaultStage::FrameInjected { .. })).count();
         fault.min_attempts = Some(attempts as u32);
     }
     Prelude(scenario)

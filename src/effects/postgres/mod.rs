@@ -100,7 +100,7 @@ pub fn server_spec(
         .map(|(name, value)| (name.to_owned(), value))
         .into(),
         ports: vec![(addresses.behind_link, PORT)],
-        seat: None,
+        member: None,
         data_path,
         full_disk: &["No space left on device"],
         contents: "$(readlink -f \"$(command -v postgres)\")",

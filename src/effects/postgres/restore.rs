@@ -45,8 +45,8 @@ static BUILT_IN_ROLE: LazyLock<Regex> = LazyLock::new(|| {
 
 /// Whether `pg_dump` wrote the text. Some tools remove its comments.
 pub(super) fn is_dump(text: &str) -> bool {
-    let marks = ["-- PostgreSQL database dump", "SELECT pg_catalog.set_config('search_path', ''"];
-    text.lines().take(40).any(|line| marks.iter().any(|mark| line.starts_with(*mark)))
+    let markers = ["-- PostgreSQL database dump", "SELECT pg_catalog.set_config('search_path', ''"];
+    text.lines().take(40).any(|line| markers.iter().any(|marker| line.starts_with(*marker)))
 }
 
 /// Whether the statement is about owners, privileges, databases or the client.

@@ -78,7 +78,8 @@ pub enum FaultStage {
     /// An admin operation ran on the broker. `answer` is the response or the error.
     Administered { action: String, answer: String, took_effect: bool },
     /// The proxy injected the fault at a frame.
-    FrameStruck {
+    #[serde(rename = "frame_struck")]
+    FrameInjected {
         process: Process,
         /// The frame's kind, such as `Ack`.
         frame: String,
@@ -105,7 +106,8 @@ pub enum FaultStage {
         now: ContainerState,
         down_ms: u64,
         /// The response or error for a request that the runner sent during the outage.
-        told: String,
+        #[serde(rename = "told")]
+        probe_result: String,
         /// Whether that request got a response, which means that the server was not really down.
         answered: bool,
     },
@@ -114,8 +116,13 @@ pub enum FaultStage {
     /// The new version restored a dump of this size, which was taken from the previous version.
     Restored { bytes: u64 },
     /// The version `pin` exited instead of starting on the existing data. `now` is its container,
-    /// and `said` is the error.
-    Refused { pin: String, now: ContainerState, said: String },
+    /// and `error` is its error message.
+    Refused {
+        pin: String,
+        now: ContainerState,
+        #[serde(rename = "said")]
+        error: String,
+    },
     /// The fault was undone. `verified` is whether the broker, proxy or kernel confirmed that, and
     /// `proof` is the observation or the error.
     Healed { proof: String, verified: bool },

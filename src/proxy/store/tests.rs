@@ -41,18 +41,18 @@ impl Upstream for Echo {
 
 impl ProxyHooks for Echo {
     fn process_of(&self, owner: &SocketOwner) -> Option<Process> {
-        Some(Process { worker: owner.mark.clone()?, incarnation: 1 })
+        Some(Process { worker: owner.tag.clone()?, incarnation: 1 })
     }
 
     fn wants(&self, _: ServerKind) -> BTreeSet<String> {
         BTreeSet::new()
     }
 
-    fn strike(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<FrameInjection> {
+    fn injection_for(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<FrameInjection> {
         None
     }
 
-    fn struck(&self, _: FrameInjection, _: &Process, _: &Frame, _: u32) {}
+    fn injected(&self, _: FrameInjection, _: &Process, _: &Frame, _: u32) {}
 }
 
 async fn socket_pair() -> (TcpStream, TcpStream) {

@@ -43,9 +43,9 @@ pub(super) fn full_section(index: usize, cell: &CellReport, diagnostics: &Diagno
                     (plots::render(cell, series))
                 }
                 (receipts(cell, nearest))
-                (diagram::timeline(index, &cell.course))
+                (diagram::timeline(index, &cell.timeline))
                 @if let Some(service) = service { (service_output(service)) }
-                (diagram::broker_traffic(&cell.course))
+                (diagram::broker_traffic(&cell.timeline))
                 (final_states(cell))
                 (delivery_histogram(cell))
                 (passed_checks(cell))
@@ -136,7 +136,7 @@ fn event_links(index: usize, cell: &CellReport, events: &BTreeSet<String>) -> Ma
     html! {
         @if events.is_empty() { "none" }
         @for event in events.iter().take(wording::MAX_NAMED_EVENTS) {
-            @match diagram::first_row_of(&cell.course, event) {
+            @match diagram::first_row_of(&cell.timeline, event) {
                 Some(row) => a href={ "#c" (index) "m" (row) } { (escape_line(event)) },
                 None => (escape_line(event)),
             }
@@ -198,9 +198,9 @@ fn final_states(cell: &CellReport) -> Markup {
         }
     };
     html! {
-        @if !cell.course.balances.is_empty() {
+        @if !cell.timeline.balances.is_empty() {
             h4 { "Final state of all events" }
-            @for balance in &cell.course.balances {
+            @for balance in &cell.timeline.balances {
                 p.balance {
                     span.part { b { (balance.published) } " published for "
                         (escape_line(&balance.destination)) }
@@ -216,13 +216,13 @@ fn final_states(cell: &CellReport) -> Markup {
 /// The number of events that were delivered once, twice and so on.
 fn delivery_histogram(cell: &CellReport) -> Markup {
     const WIDTH: u64 = 160;
-    let peak = cell.course.attempts.values().copied().max().unwrap_or(1).max(1);
+    let peak = cell.timeline.attempts.values().copied().max().unwrap_or(1).max(1);
     html! {
-        @if !cell.course.attempts.is_empty() {
+        @if !cell.timeline.attempts.is_empty() {
             h4 { "Deliveries per event" }
             table.bars {
                 thead.unseen { tr { th scope="col" { "deliveries" } th scope="col" { "events" } } }
-                @for (deliveries, events) in &cell.course.attempts {
+                @for (deliveries, events) in &cell.timeline.attempts {
                     tr {
                         th scope="row" { (deliveries) " ×" }
                         td {

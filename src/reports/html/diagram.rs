@@ -21,25 +21,25 @@ const MAX_CAPTION_CHARS: usize = 120;
 const MAX_NAMED: usize = 3;
 
 pub(super) fn first_row_of(timeline: &Timeline, event: &str) -> Option<usize> {
-    timeline.moments.iter().position(|entry| entry.events.iter().any(|id| id == event))
+    timeline.entries.iter().position(|entry| entry.events.iter().any(|id| id == event))
 }
 
 pub(super) fn timeline(cell_index: usize, timeline: &Timeline) -> Markup {
-    let subject = match timeline.told.as_slice() {
+    let subject = match timeline.shown_events.as_slice() {
         [] => String::from("the run"),
         [event] => escape_line(event),
         events => format!("{} events", events.len()),
     };
     let row_id = |row: usize| Some(format!("c{cell_index}m{row}"));
     html! {
-        @if !timeline.moments.is_empty() {
+        @if !timeline.entries.is_empty() {
             h4 { "Timeline of " (subject) }
-            (draw("Timeline", timeline, &timeline.moments, row_id))
+            (draw("Timeline", timeline, &timeline.entries, row_id))
             p.soft {
                 "Hollow markers are self-reported by a worker; filled ones were observed by the "
                 "runner. Times are seconds since the first entry, on the runner's clock."
-                @if timeline.untold > 0 {
-                    " Not shown: " (format_count(timeline.untold, "more event")) "."
+                @if timeline.omitted_events > 0 {
+                    " Not shown: " (format_count(timeline.omitted_events, "more event")) "."
                 }
             }
         }
@@ -65,23 +65,23 @@ fn draw(
     row_id: impl Fn(usize) -> Option<String>,
 ) -> Markup {
     // Both diagrams of a cell have the same time origin.
-    let start_us = timeline.moments.first().map_or(0, |entry| entry.at_us);
+    let start_us = timeline.entries.first().map_or(0, |entry| entry.at_us);
     let captions: Vec<String> =
-        entries.iter().map(|entry| caption(entry, &timeline.told)).collect();
+        entries.iter().map(|entry| caption(entry, &timeline.shown_events)).collect();
     let caption_width = |(entry, caption): (&TimelineEntry, &String)| {
         let char_width =
             if entry.kind == TimelineEntryKind::End { BOLD_CHAR_WIDTH } else { CHAR_WIDTH };
         caption.chars().count() * char_width
     };
-    let caption_x = column_x(timeline.lanes.len()) - COLUMN_WIDTH / 3;
+    let caption_x = column_x(timeline.participants.len()) - COLUMN_WIDTH / 3;
     let width = caption_x + entries.iter().zip(&captions).map(caption_width).max().unwrap_or(0);
     let height = HEADER_HEIGHT + ROW_HEIGHT * entries.len() + 8;
     html! {
         div.scroll tabindex="0" role="group" aria-label=(name) {
-            svg class={ "timeline lanes" (timeline.lanes.len()) } width=(width) height=(height)
+            svg class={ "timeline lanes" (timeline.participants.len()) } width=(width) height=(height)
                 viewBox={ "0 0 " (width) " " (height) } {
                 g aria-hidden="true" {
-                    @for (column, participant) in timeline.lanes.iter().enumerate() {
+                    @for (column, participant) in timeline.participants.iter().enumerate() {
                         @let x = column_x(column);
                         text.lane x=(x) y="16" { (text::escape_line_max(participant, 8)) }
                         path.life d={ "M" (x) " 24V" (height) } {}
@@ -93,7 +93,7 @@ fn draw(
                         g role="listitem" id=[row_id(row)] class=[css_class(entry.kind)]
                             transform={ "translate(0 " (y) ")" } {
                             text.at x="76" { (format_time(entry.at_us.saturating_sub(start_us))) }
-                            (marker(entry, timeline.lanes.len()))
+                            (marker(entry, timeline.participants.len()))
                             text x=(caption_x) { (caption) }
                         }
                     }
@@ -154,7 +154,7 @@ fn event_list(events: &[String], featured: &[String]) -> String {
 fn marker(entry: &TimelineEntry, columns: usize) -> Markup {
     let last_column_x = column_x(columns) - COLUMN_WIDTH;
     html! {
-        @match (entry.lane.map(column_x), entry.to.map(column_x)) {
+        @match (entry.from.map(column_x), entry.to.map(column_x)) {
             // The runner read both, but nothing was sent from one to the other.
             (Some(from), Some(to)) if entry.kind == TimelineEntryKind::Seen => {
                 circle cx=(from) r="4" {}

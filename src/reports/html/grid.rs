@@ -106,20 +106,20 @@ fn grid_entry(index: usize, cell: &CellReport) -> Markup {
     let variant = wording::variant_suffix(&cell.id);
     let effects = wording::count_or_dash(cell.counts.effects);
     let deliveries = wording::count_or_dash(cell.counts.deliveries);
-    let marks = [
-        ("L", "lost", cell.marks.lost.len()),
-        ("D", "duplicated", cell.marks.doubled.len()),
-        ("R", "reordered", cell.marks.reordered.len()),
+    let badges = [
+        ("L", "lost", cell.anomalies.lost.len()),
+        ("D", "duplicated", cell.anomalies.duplicated.len()),
+        ("R", "reordered", cell.anomalies.reordered.len()),
     ];
-    let marks =
-        marks.into_iter().filter(|(_, _, count)| *count > 0 && !wording::was_interrupted(cell));
+    let badges =
+        badges.into_iter().filter(|(_, _, count)| *count > 0 && !wording::was_interrupted(cell));
     html! {
         div class={ "place in-" (cell.outcome) } {
             a href={ "#c" (index) } { (badge(cell.outcome, "")) }
             @if !variant.is_empty() { span.special { (escape_line(variant)) } }
             span.numbers {
                 @if cell.counts.deliveries.is_some() { (effects) "/" (deliveries) }
-                @for (initial, kind, count) in marks {
+                @for (initial, kind, count) in badges {
                     @let count = long_runs::format_event_count(count);
                     " " b.mark {
                         span aria-hidden="true" { (initial) (count) }

@@ -245,17 +245,20 @@ fn problem_list(cells: &[IndexedCell<'_>]) -> Markup {
 
 /// The lost, duplicated and reordered events, or else the first failed check, or else the reason.
 fn problem_summary(cell: &CellReport) -> String {
-    let marks = &cell.marks;
-    let anomalies: Vec<String> =
-        [("lost", &marks.lost), ("duplicated", &marks.doubled), ("reordered", &marks.reordered)]
-            .into_iter()
-            .filter(|(_, events)| !events.is_empty())
-            .map(|(kind, events)| format!("{kind}: {}", wording::event_list(events)))
-            .collect();
+    let anomalies = &cell.anomalies;
+    let descriptions: Vec<String> = [
+        ("lost", &anomalies.lost),
+        ("duplicated", &anomalies.duplicated),
+        ("reordered", &anomalies.reordered),
+    ]
+    .into_iter()
+    .filter(|(_, events)| !events.is_empty())
+    .map(|(kind, events)| format!("{kind}: {}", wording::event_list(events)))
+    .collect();
     let failed: Vec<_> =
         cell.findings.iter().filter(|finding| finding.result == FindingResult::Violated).collect();
     let summary = match (cell.outcome, failed.as_slice()) {
-        (Outcome::Fail, _) if !anomalies.is_empty() => anomalies.join("; "),
+        (Outcome::Fail, _) if !descriptions.is_empty() => descriptions.join("; "),
         (Outcome::Fail, [only]) => format!("{}: {}", only.check, only.observed),
         (Outcome::Fail, [first, rest @ ..]) => {
             let observed = escape_short(&first.observed);

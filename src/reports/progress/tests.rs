@@ -74,7 +74,7 @@ fn two_stages() -> Vec<ProgressEvent> {
         ProgressEvent::PlanReady { cells: 1, units: 1 },
         ended("baseline", UnitEnding::Recorded),
         ProgressEvent::PlanReady { cells: 3, units: 6 },
-        ProgressEvent::FaultStruck { unit: "a".into(), fault: "kill".into() },
+        ProgressEvent::FaultInjected { unit: "a".into(), fault: "kill".into() },
         ended("a", UnitEnding::Recorded),
         ended("b", UnitEnding::Trouble("disk full".into())),
         ProgressEvent::CellJudged { verdict },
@@ -126,7 +126,7 @@ fn a_terminal_of_any_width_shows_a_line_per_unit_and_an_overall_line() {
         let mut events = vec![ProgressEvent::PlanReady { cells: 1, units: 4 }];
         for unit in names.map(str::to_owned) {
             events.push(ProgressEvent::UnitStarted { unit: unit.clone(), ordinal: 1, of: 4 });
-            events.push(ProgressEvent::FaultStruck { unit, fault: "kill".into() });
+            events.push(ProgressEvent::FaultInjected { unit, fault: "kill".into() });
         }
         let lines = terminal_lines(width, &events);
         assert_eq!(lines.len(), 5, "{lines:#?}");

@@ -140,10 +140,10 @@ pub(crate) fn live_finding(cell: &CellReport) -> Option<String> {
     let finding = failed.min_by_key(|one| one.check == "state")?;
     Some(if finding.check != "state" {
         describe(finding)
-    } else if !cell.marks.lost.is_empty() {
-        format!("{} lost", format_ids(&cell.marks.lost))
-    } else if !cell.marks.doubled.is_empty() {
-        format!("{} processed twice", format_ids(&cell.marks.doubled))
+    } else if !cell.anomalies.lost.is_empty() {
+        format!("{} lost", format_ids(&cell.anomalies.lost))
+    } else if !cell.anomalies.duplicated.is_empty() {
+        format!("{} processed twice", format_ids(&cell.anomalies.duplicated))
     } else {
         String::from("the final state differs")
     })

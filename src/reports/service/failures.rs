@@ -99,7 +99,7 @@ impl ServiceRun<'_> {
         // A sum can also be too low because a subtraction was repeated.
         let may_be_no_loss = diagnosis.symptom == Symptom::Lost
             && diagnosis.event.is_none()
-            && cell.marks.lost.is_empty()
+            && cell.anomalies.lost.is_empty()
             && changed_tables(&changes.tables).iter().all(|table| table.differs_only_in_values());
         let mut shown = diagnosis.clone();
         if may_be_no_loss {
@@ -152,11 +152,13 @@ impl Diagnosed<'_> {
 
     /// Such as `e-0007 lost`.
     fn describe_rows(&self) -> String {
-        let marks = &self.scenario.cell.marks;
+        let anomalies = &self.scenario.cell.anomalies;
         match self.diagnosis.symptom {
-            Symptom::Lost if !marks.lost.is_empty() => format!("{} lost", format_ids(&marks.lost)),
-            Symptom::Duplicated if !marks.doubled.is_empty() => {
-                format!("{} processed twice", format_ids(&marks.doubled))
+            Symptom::Lost if !anomalies.lost.is_empty() => {
+                format!("{} lost", format_ids(&anomalies.lost))
+            }
+            Symptom::Duplicated if !anomalies.duplicated.is_empty() => {
+                format!("{} processed twice", format_ids(&anomalies.duplicated))
             }
             _ => match self.diagnosis.event.as_deref().or(self.event_of_cause()) {
                 Some(event) => format!("The effect of {event} differs"),
@@ -196,7 +198,7 @@ impl Diagnosed<'_> {
         if *has_dlq || self.diagnosis.symptom != Symptom::Lost {
             return None;
         }
-        let table = dead_letter_table(&changes.tables, &cell.marks.lost)?;
+        let table = dead_letter_table(&changes.tables, &cell.anomalies.lost)?;
         Some(format!(
             "A lost event is in {table}, which fault-free runs never write. If that table holds \
              dead letters, {}.",

@@ -77,7 +77,7 @@ impl Run {
                 property: String::from("try"),
                 title: String::from("A title"),
                 outcome: Outcome::Pass,
-                marks: Default::default(),
+                anomalies: Default::default(),
                 findings: Vec::new(),
                 faults: if has_fault { vec![fault.clone()] } else { Vec::new() },
                 ..template.clone()
@@ -110,7 +110,7 @@ impl Run {
             expected: String::new(),
             observed: String::new(),
             events: BTreeSet::new(),
-            grade: EvidenceSource::Ledger,
+            grade: EvidenceSource::Database,
             extent: Default::default(),
             caveats: Vec::new(),
         }];
@@ -278,7 +278,7 @@ fn a_risk_is_a_section_if_it_is_denied_and_otherwise_a_line() {
 fn a_failure_shows_its_simplest_scenario_with_a_diff_and_a_command() {
     let tables = [value("balance", "157", Ordering::Greater), copies("payments", 2, 1)];
     let mut run = Run::new().fail("published-twice killed-before-ack", &tables);
-    run.cell("published-twice").marks.doubled.insert(String::from("e-0007"));
+    run.cell("published-twice").anomalies.duplicated.insert(String::from("e-0007"));
     let expected = "
 FAIL: events are processed twice (2 scenarios)
     Scenario: published-twice: A title
@@ -406,7 +406,7 @@ fn a_loss_after_errors_suggests_declaring_the_dlq_table() {
     let loss = || copies("payments", 0, 1);
     let parked = TableChanges { is_written_without_faults: false, ..copies("parked", 1, 0) };
     let mut run = Run::new().fail("keeps-failing", &[parked, loss()]);
-    run.cell("keeps-failing").marks.lost.insert(String::from("e-0007"));
+    run.cell("keeps-failing").anomalies.lost.insert(String::from("e-0007"));
     let text = run.prose();
     assert!(text.contains("e-0007 lost") && text.contains("`--dlq-table parked`"), "{text}");
 

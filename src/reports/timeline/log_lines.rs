@@ -137,7 +137,7 @@ mod tests {
         let process = &Process { worker: String::from("consumer"), incarnation: 1 };
         let rows = [10, 20].map(|at_us| {
             let (events, words) = (Vec::new(), String::new());
-            let entry = TimelineEntry { at_us, kind: Fault, lane: None, to: None, events, words };
+            let entry = TimelineEntry { at_us, kind: Fault, from: None, to: None, events, words };
             Row { fault_free: None, scenario: Some(entry.into()), change: None }
         });
         let lines = printed.iter().map(|(at_us, text)| LogLine {

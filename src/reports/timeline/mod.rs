@@ -36,18 +36,19 @@ pub(crate) fn read(
 ) -> Option<EventTimeline> {
     let find_unit = |id: &str| plan.units.iter().find(|unit| unit.id == id);
     let unit = find_unit(logs::shown_unit(cell)?)?;
-    let event = event.map(String::from).or_else(|| cell.course.told.first().cloned())?;
+    let event = event.map(String::from).or_else(|| cell.timeline.shown_events.first().cloned())?;
     let loaded = source.load(&unit.id, true)?.ok()?;
     let history = &*loaded.excerpt(std::slice::from_ref(&event)).ok()?;
     let reference = unit.state_check().and_then(|check| find_unit(check.references.first()?));
     let (fault_free, check_in_tables) =
         &reference.and_then(|unit| read_fault_free(unit, &event, source)).unwrap_or_default();
-    let CellReport { findings, marks, course, .. } = cell;
+    let CellReport { findings, anomalies, timeline, .. } = cell;
     let mut steps =
-        ServiceTimeline { unit, history, event: &event, findings, marks, check_in_tables }.steps();
+        ServiceTimeline { unit, history, event: &event, findings, anomalies, check_in_tables }
+            .steps();
     // Without a `state` check, the final state comes from the accounts of all events.
-    if steps.iter().all(|step| step.entry.kind != End) && course.told.contains(&event) {
-        let final_states = course.moments.iter().filter(|entry| entry.kind == End);
+    if steps.iter().all(|step| step.entry.kind != End) && timeline.shown_events.contains(&event) {
+        let final_states = timeline.entries.iter().filter(|entry| entry.kind == End);
         steps.extend(final_states.cloned().map(Step::from));
     }
 
@@ -65,14 +66,14 @@ fn read_fault_free(
 ) -> Option<(Vec<Step>, BTreeSet<String>)> {
     let loaded = source.load(&unit.id, true)?.ok()?;
     let history = &*loaded.excerpt(std::slice::from_ref(event)).ok()?;
-    let marks = &EventAnomalies::default();
+    let anomalies = &EventAnomalies::default();
     let check_in_tables = check_ins::tables(loaded.global());
     let timeline = ServiceTimeline {
         unit,
         history,
         event,
         findings: &[],
-        marks,
+        anomalies,
         check_in_tables: &check_in_tables,
     };
     let mut steps = timeline.steps();

@@ -24,26 +24,35 @@ const _: fn(UnitContext) = |context| {
     let UnitContext {
         unit,
         short,
-        mark,
+        tag,
         recorder,
         server,
         database,
         broker,
         names,
-        ledger,
+        postgres,
         provider,
-        hired,
+        worker_builds,
         spawner,
-        board,
+        progress,
         logs,
         notices,
-        said,
+        worker_messages,
         deadline,
         live,
-        lanes,
-        strikes,
+        proxies,
+        tasks,
     } = context;
-    require_send_and_sync((unit, short, mark, recorder, server, database, broker, names, ledger));
-    require_send_and_sync((provider, hired, spawner, board, logs, notices, said, deadline));
-    require_send_and_sync((live, lanes, strikes));
+    require_send_and_sync((unit, short, tag, recorder, server, database, broker, names, postgres));
+    require_send_and_sync((
+        provider,
+        worker_builds,
+        spawner,
+        progress,
+        logs,
+        notices,
+        worker_messages,
+        deadline,
+    ));
+    require_send_and_sync((live, proxies, tasks));
 };

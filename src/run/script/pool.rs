@@ -117,7 +117,7 @@ impl WorkerPool {
         let log = self.logs.join(format!("{CALL_WORKER_LOG}-{number}.stderr"));
         let (sender, messages) = mpsc::unbounded_channel();
         // The deadline of each script limits the output.
-        let output = OutputConfig { said: sender, claims_max: Some(u64::MAX), log: &log };
+        let output = OutputConfig { messages: sender, claims_max: Some(u64::MAX), log: &log };
         let live = LiveWorker::start(&self.spawner, program.clone(), name, &tag, output, drop);
         let messages = AsyncMutex::new(messages);
         let tree_guard = self.live_trees.subscribe();

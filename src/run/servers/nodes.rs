@@ -53,8 +53,10 @@ impl Launcher {
         let cluster = PulsarCluster::new().map_err(|error| EnvError::new("observer", error))?;
         let cluster = Arc::new(cluster);
         for member in ClusterMember::of_pulsar(name, key.nodes) {
-            let seat = Some(member.clone());
-            nodes.push(Node::start_in(Some(&cluster), key, name, seat, images, &self.setup).await?);
+            let position = Some(member.clone());
+            nodes.push(
+                Node::start_in(Some(&cluster), key, name, position, images, &self.setup).await?,
+            );
             if PulsarNode::numbered(member.number) == PulsarNode::ZOOKEEPER {
                 self.unless_cancelled(self.initialize_metadata(&nodes[0], &member)).await?;
             }

@@ -154,7 +154,11 @@ async fn spawn(
 ) -> Result<LiveWorker, EnvError> {
     context.supervisor().note_start_up(process);
     let log = context.stderr_path(process);
-    let output = OutputConfig { said: context.said.clone(), claims_max: message_limit, log: &log };
+    let output = OutputConfig {
+        messages: context.worker_messages.clone(),
+        claims_max: message_limit,
+        log: &log,
+    };
     let on_spawn = |pid| {
         context.recorder.record(Event::WorkerStarted {
             process: process.clone(),
@@ -166,7 +170,7 @@ async fn spawn(
             context.progress().expect_hello(process.clone());
         }
     };
-    LiveWorker::start(&context.spawner, program, process.clone(), &context.mark, output, on_spawn)
+    LiveWorker::start(&context.spawner, program, process.clone(), &context.tag, output, on_spawn)
         .await
 }
 

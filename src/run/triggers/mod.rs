@@ -22,7 +22,7 @@ pub(super) fn check_injection(context: &UnitContext, fault: &str, outcome: Resul
 
 fn announce(context: &UnitContext, fault: &str) {
     let unit = context.unit.id.clone();
-    let _ = context.notices.send(ProgressEvent::FaultStruck { unit, fault: fault.to_owned() });
+    let _ = context.notices.send(ProgressEvent::FaultInjected { unit, fault: fault.to_owned() });
 }
 
 /// A fault that repeats is announced only once.
@@ -34,7 +34,7 @@ fn finish(context: &UnitContext, fault: &str) {
 }
 
 fn frame_receipt(process: &Process, frame: &Frame, events: Vec<String>, copies: u32) -> FaultStage {
-    FaultStage::FrameStruck {
+    FaultStage::FrameInjected {
         process: process.clone(),
         frame: frame.kind.clone(),
         id: frame.id,

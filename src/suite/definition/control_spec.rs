@@ -33,8 +33,8 @@ pub struct ControlSpec {
     #[schemars(with = "CheckName")]
     pub caught_by: String,
     /// The events that the check must fail on.
-    #[serde(default = "affected_events")]
-    pub strikes: EventSet,
+    #[serde(rename = "strikes", default = "affected_events")]
+    pub fails_on: EventSet,
     /// The overrides that introduce the defect into the scenario.
     pub change: ControlOverrides,
     /// Brokers to run this negative control on. Defaults to all of the scenario's brokers.
@@ -49,7 +49,7 @@ impl ControlSpec {
 }
 
 fn affected_events() -> EventSet {
-    EventSet::Struck
+    EventSet::Affected
 }
 
 /// The kind of defect in a negative control.

@@ -95,7 +95,7 @@ impl EventSelector {
             EventSet::Healthy => Some(Self::Healthy),
             EventSet::Marked => Some(Self::Marked),
             EventSet::Unmarked => Some(Self::Unmarked),
-            EventSet::Struck | EventSet::Unstruck => None,
+            EventSet::Affected | EventSet::Unaffected => None,
         }
     }
 

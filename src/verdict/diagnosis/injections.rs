@@ -58,7 +58,7 @@ impl Injections {
             let Some(handling) = handlings.get(&step.fault) else { continue };
             let start_us = *started_us.entry(&step.fault).or_insert(record.at_us);
             match &step.stage {
-                FaultStage::FrameStruck { process, frame, events, .. } => {
+                FaultStage::FrameInjected { process, frame, events, .. } => {
                     if pending_triggers.remove(&step.fault) {
                         continue;
                     }

@@ -239,7 +239,7 @@ fn explain_rows(
         diagnosis.cause = traces.iter().find_map(cause_in).or_else(in_volume);
         if diagnosis.cause.is_none()
             && symptom != Symptom::AttemptsOnly
-            && cell.marks.lost.is_empty()
+            && cell.anomalies.lost.is_empty()
             && let Some(cause) = whole_run::applied_duplicates(trace, &changed)
         {
             return Diagnosis { symptom: Symptom::Overwritten, cause: Some(cause), ..diagnosis };
@@ -286,8 +286,8 @@ fn named_events(
     serial: Option<&Trace<'_>>,
     tables: &[&TableChanges],
 ) -> BTreeSet<String> {
-    let marks = &cell.marks;
-    let marked = if symptom == Symptom::Lost { &marks.lost } else { &marks.doubled };
+    let anomalies = &cell.anomalies;
+    let marked = if symptom == Symptom::Lost { &anomalies.lost } else { &anomalies.duplicated };
     let names_event = |row: &RowChange| match row {
         RowChange::Count { events, .. } => !events.is_empty(),
         RowChange::Value { .. } => true,

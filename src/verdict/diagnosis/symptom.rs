@@ -57,12 +57,12 @@ impl Symptom {
         match changed.first().filter(|_| failed_checks.contains(&"state")) {
             Some(table) => Self::of_table(table, tables),
             None if failed_checks == [expectations::CHECK] => Self::Unexpected,
-            None => Self::of_marks(&cell.marks),
+            None => Self::of_anomalies(&cell.anomalies),
         }
     }
 
-    fn of_marks(marks: &EventAnomalies) -> Self {
-        match (marks.lost.is_empty(), marks.doubled.is_empty()) {
+    fn of_anomalies(anomalies: &EventAnomalies) -> Self {
+        match (anomalies.lost.is_empty(), anomalies.duplicated.is_empty()) {
             (false, _) => Self::Lost,
             (true, false) => Self::Duplicated,
             (true, true) => Self::Other,

@@ -71,7 +71,7 @@ fn confirm_step(step: &Step, stages: &Stages<'_>) -> Receipt {
     if step.at.is_none() {
         return confirm_fault(step, after_trigger);
     }
-    let [(_, FaultStage::FrameStruck { process, frame, events, .. }), after_frame @ ..] =
+    let [(_, FaultStage::FrameInjected { process, frame, events, .. }), after_frame @ ..] =
         after_trigger
     else {
         return Err(missing!("its frame was not recorded"));

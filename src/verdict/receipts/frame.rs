@@ -60,7 +60,7 @@ pub(super) fn confirm(spec: &FrameSpec, stages: &Stages<'_>, history: &History) 
 
 /// Confirms a chaos step that fails a request.
 pub(super) fn confirm_step(step: &Step, stages: &Stages<'_>) -> Receipt {
-    let Some((_, FaultStage::FrameStruck { process, frame, .. })) = stages.first() else {
+    let Some((_, FaultStage::FrameInjected { process, frame, .. })) = stages.first() else {
         return Err(NoEffect);
     };
     let error = step.frame_action().and_then(FrameAction::error_name);
@@ -95,7 +95,7 @@ pub(super) fn affected_frames(
     let mut count = 0;
     let mut first = String::new();
     for &(seq, stage) in stages {
-        let FaultStage::FrameStruck { process, frame, id, bytes, events, passed } = stage else {
+        let FaultStage::FrameInjected { process, frame, id, bytes, events, passed } = stage else {
             continue;
         };
         if !process.belongs_to(&spec.worker) {

@@ -41,7 +41,7 @@ pub(super) fn confirm_action(
     stages: &Stages<'_>,
 ) -> Receipt {
     let request = stages.iter().find_map(|&(_, stage)| match stage {
-        FaultStage::FrameStruck { process, frame, events, passed, .. } => {
+        FaultStage::FrameInjected { process, frame, events, passed, .. } => {
             Some((process, frame, events, *passed > 0))
         }
         _ => None,
@@ -102,7 +102,7 @@ mod tests {
         let events = vec![event.clone()];
         let mut stages = vec![
             FaultStage::Triggered { process: Some(consumer()), point: None, event: Some(event) },
-            FaultStage::FrameStruck { process, frame, id: None, bytes: 2, events, passed },
+            FaultStage::FrameInjected { process, frame, id: None, bytes: 2, events, passed },
         ];
         stages.extend(later_stages);
         confirm(&spec, &(0_u64..).zip(&stages).collect::<Vec<_>>())

@@ -19,7 +19,7 @@ pub(super) fn describe_trigger(spec: &InteractionFault) -> String {
 
 pub(super) fn confirm(spec: &InteractionFault, stages: &Stages<'_>, history: &History) -> Receipt {
     let request = stages.iter().find_map(|&(_, stage)| match stage {
-        FaultStage::FrameStruck { process, events, .. } => Some((process, events)),
+        FaultStage::FrameInjected { process, events, .. } => Some((process, events)),
         _ => None,
     });
     let worker = &spec.at.worker;
@@ -65,7 +65,7 @@ fn confirm_consequence(
 fn confirm_outage(spec: &InteractionFault, stages: &Stages<'_>) -> Receipt {
     let lasted_ms = outage::duration_ms(stages).ok_or("the error did not end")?;
     let is_refused_fetch = |(_, stage): &(u64, &FaultStage)| match stage {
-        FaultStage::FrameStruck { frame, .. } => refusal::is_fetch(frame),
+        FaultStage::FrameInjected { frame, .. } => refusal::is_fetch(frame),
         _ => false,
     };
     if spec.refuses_fetches() && !stages.iter().any(is_refused_fetch) {

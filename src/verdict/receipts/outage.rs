@@ -37,7 +37,7 @@ fn triggering_request<'a>(
 ) -> Option<(u64, &'a FaultStage)> {
     let first_for = |wanted: Option<&str>| {
         stages.iter().copied().find(|(_, stage)| match stage {
-            FaultStage::FrameStruck { events, .. } => {
+            FaultStage::FrameInjected { events, .. } => {
                 wanted.is_none_or(|wanted| events.iter().any(|id| id == wanted))
             }
             _ => false,

@@ -119,13 +119,13 @@ impl<'a> Outage<'a> {
         check_frame_held(stages)?;
         let shutdown = confirm_down(server, how, while_down)?;
         let back = stages.iter().find(|(_, stage)| matches!(stage, FaultStage::ServerBack { .. }));
-        let Some((back_seq, FaultStage::ServerBack { now, down_ms, told, answered })) =
+        let Some((back_seq, FaultStage::ServerBack { now, down_ms, probe_result, answered })) =
             back.copied()
         else {
             return Err(missing!("{server} was not brought back up"));
         };
         if *answered {
-            return Err(mismatch!("{server} responded during the planned outage: {told}"));
+            return Err(mismatch!("{server} responded during the planned outage: {probe_result}"));
         }
         Ok(Self {
             server,
@@ -136,7 +136,7 @@ impl<'a> Outage<'a> {
             down_seq,
             back_seq,
             down_ms: *down_ms,
-            probe_result: told,
+            probe_result,
         })
     }
 
@@ -164,7 +164,7 @@ pub(super) fn check_frame_held(stages: &Stages<'_>) -> Result<(), Unconfirmed> {
     let down_index =
         stages.iter().position(|(_, stage)| matches!(stage, FaultStage::ServerDown { .. }));
     let before_outage = &stages[..down_index.unwrap_or(0)];
-    if before_outage.iter().any(|(_, stage)| matches!(stage, FaultStage::FrameStruck { .. })) {
+    if before_outage.iter().any(|(_, stage)| matches!(stage, FaultStage::FrameInjected { .. })) {
         return Err(mismatch!("the frame was not held until the server was down"));
     }
     Ok(())

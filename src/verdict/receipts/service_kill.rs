@@ -16,7 +16,7 @@ pub(super) fn confirm(spec: &FrameSpec, stages: &Stages<'_>, history: &History) 
         return None;
     }
     let (process, frame) = stages.iter().find_map(|&(_, stage)| match stage {
-        FaultStage::FrameStruck { process, frame, passed: 0, .. } => Some((process, frame)),
+        FaultStage::FrameInjected { process, frame, passed: 0, .. } => Some((process, frame)),
         _ => None,
     })?;
     let is_service = history

@@ -129,15 +129,15 @@ impl<'a> VersionChange<'a> {
         for &(seq, stage) in stages {
             match stage {
                 FaultStage::ServerDown { then, .. } => down_state = Some(then),
-                FaultStage::ServerBack { told, answered: true, .. } => {
+                FaultStage::ServerBack { probe_result, answered: true, .. } => {
                     return Err(mismatch!(
-                        "the server responded during the planned outage: {told}"
+                        "the server responded during the planned outage: {probe_result}"
                     ));
                 }
                 FaultStage::ServerBack { down_ms, .. } => {
                     first_return.get_or_insert((seq, *down_ms));
                 }
-                FaultStage::Refused { said: message, .. } => rejection = Some(message.as_str()),
+                FaultStage::Refused { error: message, .. } => rejection = Some(message.as_str()),
                 FaultStage::Restored { .. } => is_restored = true,
                 FaultStage::Attested { version, .. } => versions.push(version.as_str()),
                 _ => {}

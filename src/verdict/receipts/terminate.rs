@@ -16,7 +16,7 @@ pub(super) fn confirm(spec: &TerminateSpec, stages: &Stages<'_>, history: &Histo
 /// Confirms that SIGTERM was sent before the affected frame was released.
 pub(super) fn confirm_at_frame(stages: &Stages<'_>) -> Receipt {
     let frame = stages.iter().find_map(|&(seq, stage)| match stage {
-        FaultStage::FrameStruck { process, .. } => Some((seq, process)),
+        FaultStage::FrameInjected { process, .. } => Some((seq, process)),
         _ => None,
     });
     let (release_seq, process) = frame.ok_or("no frame was held")?;

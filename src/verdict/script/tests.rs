@@ -150,9 +150,9 @@ fn the_discarded_event_is_counted_as_lost() {
     let history = history(&unit, &control_records());
     let observed = Observations::from_history(&history);
     let findings = [finding("delivered", FindingResult::Violated, &["e-0003"])];
-    let marks = observed.anomalies(&findings);
-    assert_eq!(marks.lost, discarded_events(unit.script().unwrap(), &history));
-    let counts = observed.counts(&findings, &marks);
+    let anomalies = observed.anomalies(&findings);
+    assert_eq!(anomalies.lost, discarded_events(unit.script().unwrap(), &history));
+    let counts = observed.counts(&findings, &anomalies);
     let shown = [counts.confirmed, counts.deliveries, counts.lost, counts.backlog, counts.effects];
     let values = shown.map(|count| count.map(|count| count.value));
     assert_eq!(values, [Some(3), Some(2), Some(1), Some(0), None]);
@@ -190,8 +190,8 @@ fn the_timeline_follows_the_first_failed_event() {
     let history = history(&control_unit(), &control_records());
     let findings = [finding("stays_acknowledged", FindingResult::Violated, &["e-0001", "e-0002"])];
     let timeline = script_timeline(&history, &findings, BTreeMap::new());
-    assert_eq!((timeline.told.concat().as_str(), timeline.untold), ("e-0001", 1));
-    let captions: Vec<&str> = timeline.moments.iter().map(|entry| entry.words.as_str()).collect();
+    assert_eq!((timeline.shown_events.concat().as_str(), timeline.omitted_events), ("e-0001", 1));
+    let captions: Vec<&str> = timeline.entries.iter().map(|entry| entry.words.as_str()).collect();
     let expected = [
         "producer-1: send, done after 1 ms",
         "publish confirmed",

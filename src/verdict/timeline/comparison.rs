@@ -106,7 +106,7 @@ mod tests {
                 _ => TimelineEntryKind::Frame,
             };
             let (words, events) = (action.to_owned(), Vec::new());
-            let entry = TimelineEntry { at_us: 0, kind, lane: None, to: None, events, words };
+            let entry = TimelineEntry { at_us: 0, kind, from: None, to: None, events, words };
             Step { is_work: kind == TimelineEntryKind::Frame, ..entry.into() }
         };
         actions.split_whitespace().map(step).collect()

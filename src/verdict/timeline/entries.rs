@@ -22,7 +22,7 @@ const DATABASE: &str = "database";
 const MAX_FRAME_ENTRIES: usize = 32;
 
 /// The names of the participants, and what they did with these events.
-pub(super) fn lanes_and_entries(
+pub(super) fn participants_and_entries(
     history: &History,
     events: &[String],
     accounts: &EventAccounts,
@@ -32,7 +32,7 @@ pub(super) fn lanes_and_entries(
         builder.at_us = record.at_us;
         builder.add_record(&record.event, accounts);
     }
-    (builder.lanes(), builder.entries)
+    (builder.participants(), builder.entries)
 }
 
 #[derive(Default)]
@@ -68,12 +68,12 @@ impl<'a> TimelineBuilder<'a> {
         builder
     }
 
-    pub(super) fn lanes(&self) -> Vec<String> {
-        let mut lanes = self.publishers.clone();
-        lanes.push(BROKER.to_owned());
-        lanes.extend_from_slice(&self.receivers);
-        lanes.push(DATABASE.to_owned());
-        lanes
+    pub(super) fn participants(&self) -> Vec<String> {
+        let mut participants = self.publishers.clone();
+        participants.push(BROKER.to_owned());
+        participants.extend_from_slice(&self.receivers);
+        participants.push(DATABASE.to_owned());
+        participants
     }
 
     /// The entries for one record, for a caller that puts them in order itself.
@@ -88,39 +88,39 @@ impl<'a> TimelineBuilder<'a> {
         std::mem::take(&mut self.entries)
     }
 
-    pub(super) fn broker_lane(&self) -> usize {
+    pub(super) fn broker_index(&self) -> usize {
         self.publishers.len()
     }
 
-    pub(super) fn database_lane(&self) -> usize {
-        self.broker_lane() + 1 + self.receivers.len()
+    pub(super) fn database_index(&self) -> usize {
+        self.broker_index() + 1 + self.receivers.len()
     }
 
-    pub(super) fn worker_lane(&self, process: &Process) -> Option<usize> {
+    pub(super) fn worker_index(&self, process: &Process) -> Option<usize> {
         let index_in = |workers: &[String]| workers.iter().position(|name| *name == process.worker);
         index_in(&self.publishers)
-            .or_else(|| index_in(&self.receivers).map(|index| self.broker_lane() + 1 + index))
+            .or_else(|| index_in(&self.receivers).map(|index| self.broker_index() + 1 + index))
     }
 
     /// Adds an entry, or only its events to the previous entry if nothing else differs.
     fn push(
         &mut self,
         kind: TimelineEntryKind,
-        (lane, to): (Option<usize>, Option<usize>),
+        (from, to): (Option<usize>, Option<usize>),
         events: &[&str],
         text: String,
     ) {
         let mut events: Vec<String> = events.iter().map(|event| (*event).to_owned()).collect();
         if let Some(last) = self.entries.last_mut()
             && !events.is_empty()
-            && (last.kind, last.lane, last.to) == (kind, lane, to)
+            && (last.kind, last.from, last.to) == (kind, from, to)
             && last.words == text
         {
             events.retain(|event| !last.events.contains(event));
             last.events.extend(events);
             return;
         }
-        self.entries.push(TimelineEntry { at_us: self.at_us, kind, lane, to, events, words: text });
+        self.entries.push(TimelineEntry { at_us: self.at_us, kind, from, to, events, words: text });
     }
 
     /// Adds an entry that concerns the whole unit.
@@ -151,16 +151,16 @@ impl<'a> TimelineBuilder<'a> {
                 self.add_call_result(result);
             }
             Event::Delivered { process, event } if self.selected.contains(event.as_str()) => {
-                let lanes = (Some(self.broker_lane()), self.worker_lane(process));
+                let ends = (Some(self.broker_index()), self.worker_index(process));
                 let text = self.count_delivery(process, event);
-                self.push(Frame, lanes, &[event], text);
+                self.push(Frame, ends, &[event], text);
             }
             Event::Probe(probe) => self.add_probe(probe),
             Event::Fault(step) => self.add_fault_stage(&step.fault, &step.stage),
             Event::Blocked { event, waiter, blocker } if self.selected.contains(event.as_str()) => {
-                let lanes = (self.worker_lane(waiter), Some(self.database_lane()));
+                let ends = (self.worker_index(waiter), Some(self.database_index()));
                 let text = format!("{waiter} waits for a row locked by {blocker}");
-                self.push(Seen, lanes, &[event], text);
+                self.push(Seen, ends, &[event], text);
             }
             Event::Redriven { events } => {
                 self.push_global(Seen, format!("{} redriven from the DLQ", events.join(", ")));
@@ -186,8 +186,8 @@ impl<'a> TimelineBuilder<'a> {
     }
 
     fn add_process_change(&mut self, process: &Process, change: &str) {
-        let lanes = (self.worker_lane(process), None);
-        self.push(Seen, lanes, &[], format!("{process} {change}"));
+        let ends = (self.worker_index(process), None);
+        self.push(Seen, ends, &[], format!("{process} {change}"));
     }
 
     /// Counts a delivery, and returns its description.
@@ -198,7 +198,7 @@ impl<'a> TimelineBuilder<'a> {
     }
 
     fn add_failpoint(&mut self, hit: &'a FailpointHit) {
-        let lane = self.worker_lane(&hit.process);
+        let worker = self.worker_index(&hit.process);
         if hit.point == Failpoint::Received {
             let mut text = if self.redrivers.contains(hit.process.worker.as_str()) {
                 format!("{} receives the dead letter", hit.process)
@@ -208,11 +208,11 @@ impl<'a> TimelineBuilder<'a> {
             if let Some(count) = hit.redelivery_count {
                 text.push_str(&format!(", redelivery count {count}"));
             }
-            self.push(Claim, (Some(self.broker_lane()), lane), &[&hit.event], text);
+            self.push(Claim, (Some(self.broker_index()), worker), &[&hit.event], text);
         }
         if hit.held {
             let text = format!("{} is held at {}", hit.process, hit.point);
-            self.push(Seen, (lane, None), &[&hit.event], text);
+            self.push(Seen, (worker, None), &[&hit.event], text);
         }
     }
 
@@ -239,10 +239,10 @@ impl<'a> TimelineBuilder<'a> {
         let to = match (result.operation, result.outcome) {
             // A handler that fails has not reached the database.
             (Operation::Effect, CallOutcome::Error) => None,
-            (Operation::Effect, _) => Some(self.database_lane()),
-            _ => Some(self.broker_lane()),
+            (Operation::Effect, _) => Some(self.database_index()),
+            _ => Some(self.broker_index()),
         };
-        self.push(Claim, (self.worker_lane(process), to), &[&result.event], text);
+        self.push(Claim, (self.worker_index(process), to), &[&result.event], text);
     }
 
     fn add_probe(&mut self, probe: &FaultProbe) {
@@ -256,8 +256,8 @@ impl<'a> TimelineBuilder<'a> {
             ProbeTiming::After => "after the fault",
         };
         let text = format!("state {when}: {}{ack_state}", format_count(probe.effects, "effect"));
-        let lanes = (Some(self.database_lane()), Some(self.broker_lane()));
-        self.push(Seen, lanes, &[&probe.event], text);
+        let ends = (Some(self.database_index()), Some(self.broker_index()));
+        self.push(Seen, ends, &[&probe.event], text);
     }
 
     fn add_fault_stage(&mut self, fault_id: &str, stage: &FaultStage) {
@@ -265,7 +265,7 @@ impl<'a> TimelineBuilder<'a> {
             FaultStage::Triggered { process, event, .. } => {
                 (process.as_ref(), event.as_deref().into_iter().collect())
             }
-            FaultStage::FrameStruck { process, events, .. } => {
+            FaultStage::FrameInjected { process, events, .. } => {
                 (Some(process), events.iter().map(String::as_str).take(MAX_EVENTS).collect())
             }
             FaultStage::Killed { process, .. }
@@ -275,10 +275,10 @@ impl<'a> TimelineBuilder<'a> {
             FaultStage::Republished { event, .. } => (None, vec![event.as_str()]),
             _ => (None, Vec::new()),
         };
-        let lane = process.and_then(|process| self.worker_lane(process));
+        let from = process.and_then(|process| self.worker_index(process));
         let kind = if matches!(stage, FaultStage::Healed { .. }) { Heal } else { Fault };
         let text = format!("{}: {}", fault_label(fault_id), describe_stage(stage));
-        self.push(kind, (lane, None), &events, text);
+        self.push(kind, (from, None), &events, text);
     }
 
     fn add_final_states(&mut self, accounts: &EventAccounts) {
@@ -332,7 +332,7 @@ fn describe_stage(stage: &FaultStage) -> String {
         ),
         FaultStage::Withheld { piece, proof, .. } => format!("{piece} is withheld: {proof}"),
         FaultStage::Administered { action, answer, .. } => format!("{action}: {answer}"),
-        FaultStage::FrameStruck { process, frame, passed, bytes, .. } => {
+        FaultStage::FrameInjected { process, frame, passed, bytes, .. } => {
             format!("frame {frame} of {process}, {bytes} bytes, copies forwarded: {passed}")
         }
         FaultStage::Cut { connections, lasted_ms } => {
@@ -351,7 +351,7 @@ fn describe_stage(stage: &FaultStage) -> String {
         }
         FaultStage::Attested { version, .. } => format!("the server version is {version}"),
         FaultStage::Restored { bytes } => format!("restored from a dump of {bytes} bytes"),
-        FaultStage::Refused { pin, said: message, .. } => {
+        FaultStage::Refused { pin, error: message, .. } => {
             format!("{pin} rejected the data: {message}")
         }
         FaultStage::Healed { proof, .. } => format!("healed: {proof}"),
@@ -369,11 +369,11 @@ pub(super) fn describe_exit(exit: Exit) -> String {
 /// Empty if no frame was recorded. An entry shows that the proxy read a frame, not that it arrived.
 pub(super) fn frame_entries(
     history: &History,
-    lanes: &[String],
+    participants: &[String],
     timeline: &[TimelineEntry],
 ) -> Vec<TimelineEntry> {
     let frames = history.events().filter_map(|event| match event {
-        Event::FrameSeen(frame) => Some(frame_entry(frame, lanes)),
+        Event::FrameSeen(frame) => Some(frame_entry(frame, participants)),
         _ => None,
     });
     let mut entries: Vec<TimelineEntry> = frames.collect();
@@ -395,16 +395,16 @@ pub(super) fn frame_entries(
     merged
 }
 
-fn frame_entry(frame: &ObservedFrame, lanes: &[String]) -> TimelineEntry {
+fn frame_entry(frame: &ObservedFrame, participants: &[String]) -> TimelineEntry {
     let ObservedFrame { seen_us, process, to_server, frame, events, .. } = frame;
-    let worker = lanes.iter().position(|lane| *lane == process.worker);
-    let broker = lanes.iter().position(|lane| lane == BROKER);
+    let worker = participants.iter().position(|name| *name == process.worker);
+    let broker = participants.iter().position(|name| name == BROKER);
     let (from, to, direction) =
         if *to_server { (worker, broker, "sends") } else { (broker, worker, "receives") };
     TimelineEntry {
         at_us: *seen_us,
         kind: Frame,
-        lane: from,
+        from,
         to,
         events: events.clone(),
         words: format!("{process} {direction} {frame}"),

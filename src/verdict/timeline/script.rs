@@ -13,7 +13,7 @@ use crate::evidence::event::{Event, Record};
 use crate::names::{CallOutcome, serialized_name};
 use crate::spec::script::Action;
 
-const LANES: [&str; 3] = ["producer", "broker", "consumer"];
+const PARTICIPANTS: [&str; 3] = ["producer", "broker", "consumer"];
 const PRODUCER: usize = 0;
 const BROKER: usize = 1;
 const CONSUMER: usize = 2;
@@ -31,7 +31,7 @@ pub(in crate::verdict) fn script_timeline(
     let first_planned = history.planned_events().next().map(|planned| &planned.event);
     let featured = worst_finding.and_then(|finding| finding.events.first()).or(first_planned);
     let Some(event) = featured else { return Timeline::default() };
-    let told = vec![event.clone()];
+    let shown_events = vec![event.clone()];
 
     let mut view = EventView::new(history, event);
     let mut entries = view.entries(history);
@@ -41,13 +41,13 @@ pub(in crate::verdict) fn script_timeline(
     }
     // A failure without events is a hang or a crash, which the last entries show.
     if entries.len() > MAX_ENTRIES && worst_finding.is_some() {
-        entries = keep_near_events(&told, entries);
+        entries = keep_near_events(&shown_events, entries);
     }
     Timeline {
-        lanes: LANES.map(str::to_owned).to_vec(),
-        moments: omit_middle(entries),
-        told,
-        untold: worst_finding.map_or(0, |finding| finding.events.len() as u64 - 1),
+        participants: PARTICIPANTS.map(str::to_owned).to_vec(),
+        entries: omit_middle(entries),
+        shown_events,
+        omitted_events: worst_finding.map_or(0, |finding| finding.events.len() as u64 - 1),
         attempts: events_by_delivery_count,
         ..Timeline::default()
     }
@@ -152,7 +152,7 @@ impl<'a> EventView<'a> {
             ScriptRecord::GaveUp { id, waited_ms } => {
                 let call = self.calls.get(id)?;
                 let words = format!("gave up on {} after {waited_ms} ms", call.action);
-                Some(entry(at_us, Seen, Some(lane_of(call.action)), words))
+                Some(entry(at_us, Seen, Some(participant_of(call.action)), words))
             }
             ScriptRecord::DrainStarted => {
                 Some(entry(at_us, Phase, None, String::from("receiving the remaining messages")))
@@ -184,7 +184,7 @@ impl<'a> EventView<'a> {
             return Some(TimelineEntry { events: call.events.clone(), ..fault });
         }
         let words = format!("{}: {action}, {outcome}", call.client);
-        let call_entry = arrow(at_us, lane_of(action), BROKER, words);
+        let call_entry = arrow(at_us, participant_of(action), BROKER, words);
         if self.concerns_event(call) {
             return Some(self.about_event(call_entry));
         }
@@ -218,7 +218,7 @@ impl<'a> EventView<'a> {
     }
 }
 
-fn lane_of(action: Action) -> usize {
+fn participant_of(action: Action) -> usize {
     match action {
         _ if action.is_producer_call() => PRODUCER,
         _ if action.is_fault() => BROKER,

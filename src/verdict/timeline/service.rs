@@ -34,12 +34,12 @@ pub(super) fn featured_event(
     unit: &Unit,
     history: &History,
     findings: &[Finding],
-    marks: &EventAnomalies,
+    anomalies: &EventAnomalies,
 ) -> Option<String> {
     let failed = findings.iter().filter(|finding| finding.result == FindingResult::Violated);
     let affected = history.affected_events();
     let groups: [Vec<&String>; 3] = [
-        marks.lost.iter().chain(&marks.doubled).collect(),
+        anomalies.lost.iter().chain(&anomalies.duplicated).collect(),
         failed.flat_map(|finding| &finding.events).collect(),
         affected.keys().collect(),
     ];
@@ -55,20 +55,20 @@ pub(crate) struct ServiceTimeline<'a> {
     pub history: &'a History,
     pub event: &'a String,
     pub findings: &'a [Finding],
-    pub marks: &'a EventAnomalies,
+    pub anomalies: &'a EventAnomalies,
     /// Writes to these tables that name no event are heartbeats, and are left out.
     pub check_in_tables: &'a BTreeSet<String>,
 }
 
 impl<'a> ServiceTimeline<'a> {
     /// The names of the participants, and what they did with the event.
-    pub(super) fn lanes_and_entries(
+    pub(super) fn participants_and_entries(
         &self,
         accounts: &EventAccounts,
     ) -> (Vec<String>, Vec<TimelineEntry>) {
         let mut builder = TimelineBuilder::new(self.history, std::slice::from_ref(self.event));
         let steps = self.all_steps(&mut builder, accounts);
-        (builder.lanes(), steps.into_iter().map(Step::into_entry).collect())
+        (builder.participants(), steps.into_iter().map(Step::into_entry).collect())
     }
 
     /// The steps in the order of their times, without the middle of a long list.
@@ -148,8 +148,8 @@ impl<'a> ServiceTimeline<'a> {
                 Event::Delivered { process, event } if event == self.event => {
                     let deliveries = deliveries_by_service.entry(self.stage(process)).or_default();
                     *deliveries += 1;
-                    let lanes = (Some(builder.broker_lane()), builder.worker_lane(process));
-                    let step = Step::work(at_us, Some(process), "receives it", event, lanes);
+                    let ends = (Some(builder.broker_index()), builder.worker_index(process));
+                    let step = Step::work(at_us, Some(process), "receives it", event, ends);
                     steps.push(Step { remark: format!(", attempt {deliveries}"), ..step });
                 }
                 Event::Probe(probe)
@@ -165,7 +165,7 @@ impl<'a> ServiceTimeline<'a> {
                 }
                 Event::Evicted { .. } if !is_cleaning_up => {
                     let words = String::from("the runner forces a rebalance");
-                    steps.push(entry(at_us, Seen, Some(builder.broker_lane()), words).into());
+                    steps.push(entry(at_us, Seen, Some(builder.broker_index()), words).into());
                 }
                 Event::Settle { step: SettleStep::FinalReads, done: true, .. }
                     if accounts.is_empty() =>
@@ -205,8 +205,10 @@ impl<'a> ServiceTimeline<'a> {
             // The check also accepts an event that is still pending, or in the DLQ.
             FindingResult::Holds => "no wrong effect",
             FindingResult::Indeterminate => "undecided",
-            FindingResult::Violated if self.marks.lost.contains(self.event) => "lost",
-            FindingResult::Violated if self.marks.doubled.contains(self.event) => "processed twice",
+            FindingResult::Violated if self.anomalies.lost.contains(self.event) => "lost",
+            FindingResult::Violated if self.anomalies.duplicated.contains(self.event) => {
+                "processed twice"
+            }
             FindingResult::Violated => "the rows differ from those without faults",
         };
         let mut words = format!("final state: {state}");
@@ -235,6 +237,6 @@ fn process_step(
     change: String,
     builder: &TimelineBuilder<'_>,
 ) -> Step {
-    let step = Step::from(entry(at_us, Seen, builder.worker_lane(process), change));
+    let step = Step::from(entry(at_us, Seen, builder.worker_index(process), change));
     Step { process: Some(process.clone()), ..step }
 }

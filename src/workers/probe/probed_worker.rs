@@ -56,7 +56,7 @@ impl ProbedWorker {
         let (sender, messages) = unbounded_channel();
         // A probe needs only the end of the log, which is kept in memory.
         let log = Path::new("/dev/null");
-        let output = OutputConfig { said: sender, claims_max: Some(MESSAGE_LIMIT), log };
+        let output = OutputConfig { messages: sender, claims_max: Some(MESSAGE_LIMIT), log };
         let live = LiveWorker::start(spawner, program, process, tag, output, |_pid| {}).await?;
         Ok(Self { live, messages })
     }

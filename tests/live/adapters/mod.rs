@@ -151,7 +151,7 @@ fn free_addresses() -> ServerAddresses {
     let client_port = next_free_port();
     let observer = next_free_port();
     // These tests have no proxy, so `link` is the server's own port.
-    ServerAddresses { link: client_port, behind_link: client_port, observer, seat: None }
+    ServerAddresses { link: client_port, behind_link: client_port, observer, member: None }
 }
 
 fn clock_nanos() -> u32 {

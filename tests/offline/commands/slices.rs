@@ -215,7 +215,7 @@ fn long_event_lists_are_shortened_and_counts_stay_exact() {
         _ => vec![record],
     });
     let [_, sliced] = judge_whole_and_sliced(fixture, 4);
-    assert_eq!((sliced.marks.lost.len(), sliced.findings[0].events.len()), (1000, 1000));
+    assert_eq!((sliced.anomalies.lost.len(), sliced.findings[0].events.len()), (1000, 1000));
     assert_eq!(sliced.counts.lost.map(|lost| lost.value), Some(1200));
     assert!(sliced.reason.ends_with("listing 1000 of 1200 lost events"), "{}", sliced.reason);
 }

@@ -51,16 +51,16 @@ fn large_report() -> RunReport {
     let entry = |index: usize| TimelineEntry {
         at_us: index as u64 * 12_345,
         kind: TimelineEntryKind::Claim,
-        lane: Some(2),
+        from: Some(2),
         to: Some(index % 2),
         events: shown_events[index % 16..index % 16 + 3].to_vec(),
         words: format!("consumer/{index} receives it, attempt 2, redelivery count 1"),
     };
-    let lanes = ["producer", "broker", "consumer", "database"].map(String::from).to_vec();
+    let participants = ["producer", "broker", "consumer", "database"].map(String::from).to_vec();
     let entries = (0..56).map(entry).collect();
     let mut cell = report.cells.remove(0);
-    cell.course = Timeline { lanes, moments: entries, told: shown_events, ..cell.course };
-    cell.marks.lost = events.clone();
+    cell.timeline = Timeline { participants, entries, shown_events, ..cell.timeline };
+    cell.anomalies.lost = events.clone();
     for finding in &mut cell.findings {
         finding.events = events.clone();
     }

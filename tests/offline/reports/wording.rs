@@ -98,7 +98,7 @@ fn inconclusive_cells_with_the_same_reason_are_grouped() {
 #[test]
 fn cancelled_cell_shows_no_results() {
     let mut report = sample("fail-with-lost-event");
-    let lost_event = report.cells[0].marks.lost.first().unwrap().clone();
+    let lost_event = report.cells[0].anomalies.lost.first().unwrap().clone();
     for (cause, is_shown) in [(Cause::Environment, true), (Cause::Cancelled, false)] {
         make_inconclusive(&mut report.cells[0], cause);
         let console = console_text(&report);

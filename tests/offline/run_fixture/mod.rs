@@ -184,7 +184,7 @@ fn planned_cell() -> Cell {
             defect: Defect::WrongWorker,
             unit: CONTROL.to_owned(),
             caught_by: String::from("effects"),
-            strikes: EventSet::Struck,
+            fails_on: EventSet::Affected,
         }],
         baseline: BASELINE.to_owned(),
         unsupported: None,

@@ -110,7 +110,8 @@ fn step_is_confirmed_only_if_it_took_effect() {
             ContainerState { started_at: "first".into(), ..running_container(ServerKind::Kafka) };
         let then = ContainerState { running: false, exit_code: Some(137), ..before.clone() };
         let now = ContainerState { started_at: started_at.into(), ..before.clone() };
-        let back = FaultStage::ServerBack { now, down_ms: 5, told: String::new(), answered };
+        let back =
+            FaultStage::ServerBack { now, down_ms: 5, probe_result: String::new(), answered };
         vec![FaultStage::ServerDown { before, then }, back]
     };
     for (kind, stages, is_confirmed) in [
@@ -150,7 +151,7 @@ fn receipts_name_the_duplicate_and_the_duration_of_an_error() {
         let fault = serde_json::from_value(json!({"chaos": spec})).unwrap();
         judge_fault(fault, step_events("sql_error", stages), None).faults.remove(0)
     };
-    let failure = FaultStage::FrameStruck {
+    let failure = FaultStage::FrameInjected {
         process: process("consumer/1"),
         frame: "Execute".into(),
         id: None,

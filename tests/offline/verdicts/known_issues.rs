@@ -103,7 +103,7 @@ fn known_violation_is_reported_but_does_not_fail_the_run() {
     assert_eq!(issue.url, "https://issues.example.org/1");
     assert_eq!(issue.status, KnownStatus::Shown);
     // The violation stays in the report.
-    assert!(cell.marks.doubled.contains(&event_id(1)));
+    assert!(cell.anomalies.duplicated.contains(&event_id(1)));
     let is_violation = |finding: &Finding| finding.check == "effects" && !finding.events.is_empty();
     assert!(cell.findings.iter().any(is_violation));
     assert!(cell.controls[0].caught);

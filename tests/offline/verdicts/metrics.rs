@@ -66,15 +66,15 @@ fn each_count_has_its_value_and_evidence_source() {
     assert_eq!(confirmed, sourced(3, EvidenceSource::Broker));
     assert_eq!(unknown, sourced(1, EvidenceSource::Claimed));
     assert_eq!(deliveries, sourced(4, EvidenceSource::Claimed));
-    assert_eq!(effects, sourced(3, EvidenceSource::Ledger));
-    assert_eq!(duplicates, sourced(1, EvidenceSource::Ledger));
-    assert_eq!(conflicts, sourced(1, EvidenceSource::Ledger));
+    assert_eq!(effects, sourced(3, EvidenceSource::Database));
+    assert_eq!(duplicates, sourced(1, EvidenceSource::Database));
+    assert_eq!(conflicts, sourced(1, EvidenceSource::Database));
     assert_eq!(dead_letters_ever, sourced(1, EvidenceSource::Broker));
     assert_eq!(dead_letters_unresolved, sourced(1, EvidenceSource::Broker));
     assert_eq!(backlog, sourced(0, EvidenceSource::Broker));
-    assert_eq!(lost, sourced(1, EvidenceSource::Ledger));
+    assert_eq!(lost, sourced(1, EvidenceSource::Database));
     // The dead-lettered event and the lost one.
-    assert_eq!(unresolved, sourced(2, EvidenceSource::Ledger));
+    assert_eq!(unresolved, sourced(2, EvidenceSource::Database));
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn count_that_was_not_observed_is_absent_rather_than_zero() {
     let counts = report_for(with_emptied_dlq).counts;
     assert_eq!(counts.dead_letters_ever, sourced(2, EvidenceSource::Broker));
     assert_eq!(counts.dead_letters_unresolved, sourced(0, EvidenceSource::Broker));
-    assert_eq!(counts.lost, sourced(2, EvidenceSource::Ledger));
+    assert_eq!(counts.lost, sourced(2, EvidenceSource::Database));
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn events_without_an_effect_are_unresolved() {
         .and(final_cursor(committed(1)))
         .extend([effect(1, CONSUMER, 1), reads_done()]);
     let counts = report_for(history).counts;
-    assert_eq!(counts.unresolved, sourced(2, EvidenceSource::Ledger));
+    assert_eq!(counts.unresolved, sourced(2, EvidenceSource::Database));
     assert_eq!(counts.backlog, sourced(2, EvidenceSource::Broker));
 }
 
@@ -153,15 +153,15 @@ fn uncommitted_events_are_backlog_and_not_lost() {
     });
     let report = report_for(history);
     assert_eq!(report.counts.backlog, sourced(2, EvidenceSource::Broker));
-    assert!(report.marks.lost.is_empty());
+    assert!(report.anomalies.lost.is_empty());
 }
 
 #[test]
 fn lost_and_duplicated_events_are_named() {
-    let marks = report_for(five_events()).marks;
-    assert_eq!(marks.lost.into_iter().collect::<Vec<_>>(), [event_id(4)]);
-    assert_eq!(marks.doubled.into_iter().collect::<Vec<_>>(), [event_id(2)]);
-    assert!(marks.reordered.is_empty());
+    let anomalies = report_for(five_events()).anomalies;
+    assert_eq!(anomalies.lost.into_iter().collect::<Vec<_>>(), [event_id(4)]);
+    assert_eq!(anomalies.duplicated.into_iter().collect::<Vec<_>>(), [event_id(2)]);
+    assert!(anomalies.reordered.is_empty());
 }
 
 #[test]
@@ -170,7 +170,7 @@ fn reordering_compares_the_first_effects_within_a_key() {
     let six_events = || HistoryBuilder::new().extend((1..=6).map(planned));
     let reordered = |effect_order: &[u32]| {
         let rows = (1..).zip(effect_order).map(|(seq, ordinal)| effect(seq, CONSUMER, *ordinal));
-        report_for(six_events().extend(rows)).marks.reordered.into_iter().collect::<Vec<_>>()
+        report_for(six_events().extend(rows)).anomalies.reordered.into_iter().collect::<Vec<_>>()
     };
     assert!(reordered(&[1, 2, 3, 4, 5, 6]).is_empty());
     assert!(reordered(&[2, 4, 1, 6, 3]).is_empty());
@@ -183,7 +183,7 @@ fn reordering_compares_the_first_effects_within_a_key() {
     // A worker's update is not a first effect.
     let update = audit_row(1, "UPDATE", 1, CONSUMER, 5);
     let history = six_events().extend([update, effect(2, CONSUMER, 1), effect(3, CONSUMER, 5)]);
-    assert!(report_for(history).marks.reordered.is_empty());
+    assert!(report_for(history).anomalies.reordered.is_empty());
 }
 
 #[test]

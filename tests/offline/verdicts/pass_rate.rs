@@ -85,10 +85,10 @@ fn cell_fails_if_fewer_runs_pass_than_required() {
             );
             assert!(report.reason.starts_with(&reason), "{}", report.reason);
             assert_eq!(rate.shown, failing[0]);
-            assert!(report.marks.doubled.contains(&event_id(1)));
+            assert!(report.anomalies.duplicated.contains(&event_id(1)));
         } else {
             assert!(!failing.contains(&rate.shown.as_str()), "{}", rate.shown);
-            assert!(report.marks.doubled.is_empty());
+            assert!(report.anomalies.duplicated.is_empty());
         }
     }
 }

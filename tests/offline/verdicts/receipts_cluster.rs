@@ -39,8 +39,8 @@ fn killed(node: u32) -> Event {
 }
 
 fn back(now: ContainerState, answered: bool) -> Event {
-    let told = String::from("a response");
-    fault_step("f", FaultStage::ServerBack { now, down_ms: 60, told, answered })
+    let probe_result = String::from("a response");
+    fault_step("f", FaultStage::ServerBack { now, down_ms: 60, probe_result, answered })
 }
 
 fn restarted(node: u32) -> ContainerState {

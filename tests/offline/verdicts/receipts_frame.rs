@@ -37,7 +37,7 @@ fn judge_with_restart(action: FrameAction, events: Vec<Event>) -> CellReport {
 
 /// The proxy applied the fault to a frame that concerns events 1 and 2.
 fn affected_frame(process_name: &str, frame: &str, times_forwarded: u32) -> Event {
-    let stage = FaultStage::FrameStruck {
+    let stage = FaultStage::FrameInjected {
         process: process(process_name),
         frame: frame.to_owned(),
         id: Some(9),
@@ -144,7 +144,7 @@ fn swallowed_frame_is_never_forwarded_and_a_service_is_back_once_it_subscribes()
 fn frame_of_another_event_does_not_confirm_the_fault() {
     let mut commit_of_event_1 = commit(0);
     if let Event::Fault(step) = &mut commit_of_event_1
-        && let FaultStage::FrameStruck { events, .. } = &mut step.stage
+        && let FaultStage::FrameInjected { events, .. } = &mut step.stage
     {
         events.pop();
     }

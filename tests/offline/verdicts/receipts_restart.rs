@@ -57,7 +57,7 @@ fn server_back(state: ContainerState, down_ms: u64, probe_result: Result<&str, &
     let stage = FaultStage::ServerBack {
         now: state,
         down_ms,
-        told: text.to_owned(),
+        probe_result: text.to_owned(),
         answered: probe_result.is_ok(),
     };
     fault_step("f", stage)
@@ -233,7 +233,7 @@ fn worker_whose_statement_was_held_may_give_up_before_the_outage_is_recorded() {
         frame: BTreeMap::from([(ServerKind::Postgres, String::from("Statement"))]),
         which: FrameSelector::Event(2),
     };
-    let dropped = FaultStage::FrameStruck {
+    let dropped = FaultStage::FrameInjected {
         process: process("consumer/9"),
         frame: String::from("Bind"),
         id: None,
@@ -261,7 +261,7 @@ fn judge_kill_at_commit_response(mut events: Vec<Event>) -> CellReport {
 #[test]
 fn triggering_frame_must_be_held_until_the_server_is_down_and_then_dropped() {
     let response = |ordinal: u32, times_forwarded: u32| {
-        let stage = FaultStage::FrameStruck {
+        let stage = FaultStage::FrameInjected {
             process: process("consumer/1"),
             frame: String::from("OffsetCommitResponse"),
             id: Some(9),

@@ -37,7 +37,7 @@ fn server_back(down_ms: u64) -> Event {
     let stage = FaultStage::ServerBack {
         now: restarted_container(),
         down_ms,
-        told: String::from("connection refused"),
+        probe_result: String::from("connection refused"),
         answered: false,
     };
     fault_step("f", stage)
@@ -47,7 +47,7 @@ fn data_rejected() -> Event {
     let stage = FaultStage::Refused {
         pin: String::from("4.3.1"),
         now: exited_container(1),
-        said: String::from("unknown record version"),
+        error: String::from("unknown record version"),
     };
     fault_step("f", stage)
 }
@@ -157,7 +157,7 @@ fn incomplete_swap_is_not_confirmed() {
 fn triggering_frame_must_be_held_until_the_server_is_down() {
     let frame_name = "ProduceResponse";
     let response = |times_forwarded: u32| {
-        let stage = FaultStage::FrameStruck {
+        let stage = FaultStage::FrameInjected {
             process: process("producer/1"),
             frame: frame_name.to_owned(),
             id: Some(9),

@@ -42,7 +42,7 @@ fn killed_before_ack() -> HistoryBuilder {
         point: None,
         event: Some(event_id(1)),
     };
-    let receipt = FaultStage::FrameStruck {
+    let receipt = FaultStage::FrameInjected {
         process: first,
         frame: String::from("OffsetCommitRequest"),
         id: None,
@@ -88,7 +88,7 @@ fn service_run(history: HistoryBuilder, late_records: Vec<Event>) -> RunFixture 
 
 /// The descriptions of the entries before the final state.
 fn entries(fixture: &RunFixture) -> Vec<String> {
-    let entries = fixture.cell_report().course.moments.into_iter();
+    let entries = fixture.cell_report().timeline.entries.into_iter();
     entries.filter(|entry| entry.kind != TimelineEntryKind::End).map(|entry| entry.words).collect()
 }
 

@@ -153,7 +153,7 @@ mod tests {
         });
         let node = PulsarNode { role: NodeRole::Broker, index };
         let behind_link = 6650 + index as u16;
-        let addresses = ServerAddresses { link: 0, behind_link, observer, seat: None };
+        let addresses = ServerAddresses { link: 0, behind_link, observer, member: None };
         directory.insert(node, node.slug(), &addresses);
         directory.set_available(node, true);
         node

@@ -37,7 +37,7 @@ impl PulsarCluster {
 
     /// Adds the node that `addresses` has a seat for, and returns a client of the whole cluster.
     pub(crate) fn join(&self, addresses: &ServerAddresses) -> Result<Arc<dyn Broker>, BrokerError> {
-        if let Some(member) = &addresses.seat {
+        if let Some(member) = &addresses.member {
             let node = PulsarNode::numbered(member.number);
             self.directory.insert(node, member.host_name(), addresses);
         }

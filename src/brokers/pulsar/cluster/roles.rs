@@ -169,7 +169,7 @@ mod tests {
         let spec = |member: ClusterMember| {
             let link = 20000 + u16::try_from(member.number).unwrap();
             let addresses =
-                ServerAddresses { link, behind_link: 1, observer: 2, seat: Some(member) };
+                ServerAddresses { link, behind_link: 1, observer: 2, member: Some(member) };
             server_spec("4.2.4", &owned(settings).collect(), addresses)
         };
         ClusterMember::of_pulsar("run", 2).map(spec).collect()
@@ -183,7 +183,7 @@ mod tests {
     #[test]
     fn every_address_that_a_node_dials_is_a_container_of_the_cluster() {
         let specs = specs(&[]).unwrap();
-        let member = specs[0].seat.as_ref().unwrap();
+        let member = specs[0].member.as_ref().unwrap();
         let mut texts = initialize_command(member);
         for spec in &specs {
             texts.extend(spec.command.iter().cloned());

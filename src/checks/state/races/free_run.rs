@@ -160,8 +160,8 @@ impl StateSpec {
             return Testimony::default();
         }
         let comparer = Comparer::new(self, history, references);
-        let mut hearing = Hearing { spec: self, history, references, witnesses, comparer };
-        hearing.run().unwrap_or_else(|lack| Testimony { lack: Some(lack), ..Testimony::default() })
+        let mut search = WitnessSearch { spec: self, history, references, witnesses, comparer };
+        search.run().unwrap_or_else(|lack| Testimony { lack: Some(lack), ..Testimony::default() })
     }
 }
 
@@ -195,7 +195,7 @@ struct Signs {
     is_concurrent: bool,
 }
 
-struct Hearing<'a> {
+struct WitnessSearch<'a> {
     spec: &'a StateSpec,
     history: &'a History,
     references: [&'a History; 2],
@@ -203,7 +203,7 @@ struct Hearing<'a> {
     comparer: Comparer<'a>,
 }
 
-impl<'a> Hearing<'a> {
+impl<'a> WitnessSearch<'a> {
     fn run(&mut self) -> Result<Testimony, Lack> {
         self.learn_noise()?;
         let schedule =

@@ -118,7 +118,7 @@ fn failing_period(fault: &InteractionFault, event: &str, history: &History) -> O
         match stage {
             FaultStage::Triggered { .. } => start_us = start_us.or(Some(at_us)),
             FaultStage::OutageEnded { .. } => end_us = Some(at_us),
-            FaultStage::FrameStruck { events, .. } if events.iter().any(|id| id != event) => {
+            FaultStage::FrameInjected { events, .. } if events.iter().any(|id| id != event) => {
                 return None;
             }
             _ => {}

@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::drivers::draft::repository::read;
 
 /// The type or its schema is on the same line as one of these. All marks are lower case.
-const DECODING_MARKS: [&str; 8] = [
+const DECODING_MARKERS: [&str; 8] = [
     "deserializer",
     "deserializebinary",
     "parsefrom",
@@ -18,9 +18,9 @@ const DECODING_MARKS: [&str; 8] = [
     "newconsumer(",
 ];
 /// These fill a variable that the line above declares.
-const FILLING_MARKS: [&str; 2] = ["proto.unmarshal(", "parsefromstring("];
+const FILLING_MARKERS: [&str; 2] = ["proto.unmarshal(", "parsefromstring("];
 /// The type is a parameter of the function below one of these annotations.
-const HANDLER_MARKS: [&str; 5] =
+const HANDLER_MARKERS: [&str; 5] =
     ["@kafkalistener(", "@pulsarlistener(", "@streamlistener(", "@incoming(", ".subscriber("];
 const SKIPPED_STARTS: [&str; 8] = ["//", "/*", "*", "#", "import ", "from ", "using ", "use "];
 
@@ -48,15 +48,15 @@ impl Names {
                 continue;
             }
             self.all.extend(names_in(line));
-            if has_mark(line, &DECODING_MARKS) {
+            if has_marker(line, &DECODING_MARKERS) {
                 self.decoded.extend(names_in(line));
             }
-            if has_mark(line, &FILLING_MARKS) {
+            if has_marker(line, &FILLING_MARKERS) {
                 self.decoded.extend(names_in(previous));
             }
             let is_annotated = previous.starts_with('@') && previous.ends_with(')');
             if is_annotated
-                && has_mark(previous, &HANDLER_MARKS)
+                && has_marker(previous, &HANDLER_MARKERS)
                 && let Some((_, rest)) = line.split_once('(')
             {
                 // A return type, before or after the parameters, is that of an output.
@@ -68,9 +68,9 @@ impl Names {
     }
 }
 
-fn has_mark(line: &str, marks: &[&str]) -> bool {
+fn has_marker(line: &str, markers: &[&str]) -> bool {
     let line = line.to_ascii_lowercase();
-    marks.iter().any(|mark| line.contains(mark))
+    markers.iter().any(|marker| line.contains(marker))
 }
 
 /// `Order.class` has `Order` and `class`, and is also taken for a file name.

@@ -119,7 +119,7 @@ pub(super) fn find_input(subject: &Subject) -> Input {
 
 /// A class for JSON may have the same name as the type of a schema.
 fn uses_format(subject: &Subject, encoding: Encoding) -> bool {
-    let marks: &[&str] = match encoding {
+    let markers: &[&str] = match encoding {
         Encoding::Json => return true,
         Encoding::Avro => &["avro", "avsc"],
         Encoding::Protobuf => &["protobuf", "_pb", "prost", "parsefrom"],
@@ -128,7 +128,7 @@ fn uses_format(subject: &Subject, encoding: Encoding) -> bool {
     files.retain(|file| subject.owns(file));
     files.into_iter().any(|file| {
         let text = read(file).to_ascii_lowercase();
-        marks.iter().any(|mark| text.contains(mark))
+        markers.iter().any(|marker| text.contains(marker))
     })
 }
 

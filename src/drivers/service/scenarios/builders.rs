@@ -28,8 +28,12 @@ impl Scenarios<'_> {
             limits: Some(Limits { deadline_s: self.service.deadline_s, deliveries: Some(20_000) }),
             ..self.service.base_scenario(id)
         };
-        let change =
-            scenario.add_control("event-withheld", Defect::WrongWorker, "state", EventSet::Struck);
+        let change = scenario.add_control(
+            "event-withheld",
+            Defect::WrongWorker,
+            "state",
+            EventSet::Affected,
+        );
         change.withhold_event = Some(self.service.target_event());
         scenario
     }

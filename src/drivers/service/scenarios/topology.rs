@@ -243,7 +243,7 @@ mod tests {
     fn the_abort_interval_outlasts_the_session_of_a_killed_broker() {
         let (name, value) = ABORT_INTERVAL;
         let settings = BTreeMap::from([(name.to_owned(), value.to_owned())]);
-        let addresses = ServerAddresses { link: 1, behind_link: 2, observer: 3, seat: None };
+        let addresses = ServerAddresses { link: 1, behind_link: 2, observer: 3, member: None };
         let server = server_spec("4.3.1", &settings, addresses).unwrap();
         let variables = BTreeMap::from_iter(server.env);
         let millis = |name: &str| variables[name].parse::<u64>().unwrap();

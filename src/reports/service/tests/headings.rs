@@ -13,7 +13,7 @@ fn a_backlog_is_counted_and_is_no_loss() {
     run.fail_check("replay", "drained");
     let cell = run.cell("replay");
     cell.findings[0].events.insert(String::from("e-0007"));
-    cell.marks.lost.insert(String::from("e-0007"));
+    cell.anomalies.lost.insert(String::from("e-0007"));
     assert_eq!(live_finding(cell).as_deref(), Some("1 event not acknowledged"));
 
     (cell.outcome, cell.cause) = (Outcome::Inconclusive, Some(Cause::BaselineFailed));
@@ -36,7 +36,7 @@ fn a_commit_past_the_end_is_no_stall() {
 fn a_low_sum_alone_is_no_loss() {
     let mut run = Run::new().fail("replay", &[value("likes", "99", Ordering::Less)]);
     assert!(run.prose().contains("FAIL: rows have stale or wrong values"));
-    run.cell("replay").marks.lost.insert(String::from("e-0007"));
+    run.cell("replay").anomalies.lost.insert(String::from("e-0007"));
     assert!(run.prose().contains("FAIL: events are lost"));
 }
 

@@ -122,7 +122,7 @@ impl ProxyHooks for Weak<Hooks> {
     }
 
     /// The frame hook takes its place.
-    fn strike(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<FrameInjection> {
+    fn injection_for(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<FrameInjection> {
         None
     }
 
@@ -133,7 +133,7 @@ impl ProxyHooks for Weak<Hooks> {
         }
     }
 
-    fn struck(&self, injection: FrameInjection, _: &Process, _: &Frame, copies: u32) {
+    fn injected(&self, injection: FrameInjection, _: &Process, _: &Frame, copies: u32) {
         if let (Some(hooks), Ok(id)) = (self.upgrade(), injection.fault.parse()) {
             hooks.faults.on_receipt(id, copies);
         }

@@ -13,7 +13,7 @@ const STACK_FRAME_STARTS: [&str; 4] = ["at ", "File \"", "raise ", "throw "];
 
 /// The lengths of a process's stdout and stderr at one moment.
 #[derive(Debug, Clone)]
-pub(super) struct LogMark([(PathBuf, u64); 2]);
+pub(super) struct LogOffsets([(PathBuf, u64); 2]);
 
 /// What a process has printed since a mark.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -40,7 +40,7 @@ fn read_range(path: &Path, start: u64, end: u64) -> String {
     }
 }
 
-impl LogMark {
+impl LogOffsets {
     pub(super) fn now(stderr: PathBuf) -> Self {
         Self([stderr.with_extension("stdout"), stderr].map(|path| {
             let length = length_of(&path);
@@ -51,9 +51,9 @@ impl LogMark {
     pub(super) fn new_output(&self) -> NewOutput {
         let mut before = String::new();
         let mut after = String::new();
-        for (path, mark) in &self.0 {
-            before.push_str(&read_range(path, 0, *mark));
-            after.push_str(&read_range(path, *mark, length_of(path)));
+        for (path, offset) in &self.0 {
+            before.push_str(&read_range(path, 0, *offset));
+            after.push_str(&read_range(path, *offset, length_of(path)));
         }
         NewOutput::of(&before, &after)
     }

@@ -86,7 +86,7 @@ async fn prepare_in_time(context: &UnitContext, command: JarCommand) -> Result<(
     let limit = context.deadline.at().saturating_duration_since(began) / 2;
     let preparation = async {
         let _turn = TURN.lock().await;
-        let outcome = advance(&command, &context.mark).await;
+        let outcome = advance(&command, &context.tag).await;
         // Within the turn, or the next unit would repeat the attempt.
         outcome.inspect_err(|_| STATE.lock().jars.push((command.clone(), None)))
     };
@@ -141,7 +141,7 @@ pub(super) fn apply(
     if has_archive {
         options = jar.archive_options();
     } else if context.unit.faults.is_empty() {
-        let tag = format!("{}/{process}", context.mark);
+        let tag = format!("{}/{process}", context.tag);
         options = jar.listing_options(&tag);
         state.listing.push((tag, Arc::clone(&jar)));
     }
@@ -176,7 +176,7 @@ pub(super) fn note_started(context: &UnitContext, process: &Process) {
 pub(super) async fn learn(context: &UnitContext) {
     let mut has_list = false;
     for worker in context.started_processes() {
-        let tag = format!("{}/{}", context.mark, worker.process);
+        let tag = format!("{}/{}", context.tag, worker.process);
         let listing = STATE.lock().listing.extract_if(.., |(known, _)| *known == tag).next();
         if let Some((_, jar)) = listing {
             jar.finish_class_list(&tag, context.progress().is_ready(&worker.process));

@@ -54,7 +54,7 @@ impl Starts {
 
 /// The keys of a process's program and instance.
 pub(super) fn keys(context: &UnitContext, process: &Process) -> (String, String) {
-    (launches::of(context, process).program.clone(), format!("{}/{}", context.mark, process.worker))
+    (launches::of(context, process).program.clone(), format!("{}/{}", context.tag, process.worker))
 }
 
 /// Lets the successors of a process that has failed to start go without the options. Returns false

@@ -25,7 +25,7 @@ fn all(context: &UnitContext) -> MutexGuard<'_, BTreeMap<String, Arc<Launch>>> {
 }
 
 fn tag_of(context: &UnitContext, process: &Process) -> String {
-    format!("{}/{process}", context.mark)
+    format!("{}/{process}", context.tag)
 }
 
 pub(super) fn add(

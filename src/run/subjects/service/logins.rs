@@ -54,7 +54,7 @@ fn client_of(
     let unit_tag = tag.and_then(|tag| tag.split('/').next());
     match process {
         Some(process) => Some(Client::Service(process.clone())),
-        None if unit_tag == Some(context.mark.as_str()) => Some(Client::Command),
+        None if unit_tag == Some(context.tag.as_str()) => Some(Client::Command),
         // A Compose unit has the server to itself.
         None => compose::of(context).map(|_| Client::Dependency),
     }

@@ -69,15 +69,15 @@ async fn run_once(
     migration: &ProgramSpec,
     process: &Process,
 ) -> Result<(Option<Exit>, String), EnvError> {
-    let UnitContext { spawner, mark, .. } = context;
+    let UnitContext { spawner, tag, .. } = context;
     let mut command = command::build(context, spec, migration, process).await?;
     jvm_options::add(context, process, migration, &mut command);
     let (sender, mut messages) = unbounded_channel();
     let log = context.stderr_path(process);
-    let output = OutputConfig { said: sender, claims_max: None, log: &log };
-    let _guard = KillTreeOnDrop(format!("{mark}/{process}"));
+    let output = OutputConfig { messages: sender, claims_max: None, log: &log };
+    let _guard = KillTreeOnDrop(format!("{tag}/{process}"));
     let mut worker =
-        LiveWorker::start(spawner, command, process.clone(), mark, output, drop).await?;
+        LiveWorker::start(spawner, command, process.clone(), tag, output, drop).await?;
     worker.close_input();
     let timeout = context.deadline.at().saturating_duration_since(Instant::now());
     let exit = match tokio::time::timeout(timeout, messages.recv()).await {

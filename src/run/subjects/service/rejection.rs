@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use super::error_log::{LogMark, NewOutput};
+use super::error_log::{LogOffsets, NewOutput};
 use super::topics::spelling::{find_setting, is_dlq, topic_setting};
 use super::{quiescence, topics};
 use crate::brokers::UnitNames;
@@ -34,7 +34,7 @@ struct State {
     since_delivery: Option<Stopwatch>,
     since_check: Option<Stopwatch>,
     /// At the first delivery to the latest process.
-    log_mark: Option<LogMark>,
+    log_offsets: Option<LogOffsets>,
     crashes: usize,
     crash_output: Option<String>,
     has_effects: bool,
@@ -51,7 +51,7 @@ pub(super) fn note_first_delivery(context: &UnitContext, process: &Process) {
         let now = Stopwatch::start(context);
         let mut state = state_of(context);
         state.since_delivery.get_or_insert(now);
-        state.log_mark = Some(LogMark::now(context.stderr_path(process)));
+        state.log_offsets = Some(LogOffsets::now(context.stderr_path(process)));
     }
 }
 
@@ -95,7 +95,7 @@ async fn assess(context: &UnitContext, check: &StateSpec, stage: Stage) {
     if context.progress().is_aborted_at("program") {
         return;
     }
-    let output = state.log_mark.as_ref().map(LogMark::new_output).unwrap_or_default();
+    let output = state.log_offsets.as_ref().map(LogOffsets::new_output).unwrap_or_default();
     let evidence = gather(context, check, stage, &output).await;
     let excerpt = state.crash_output.or(output.excerpt);
     let quote = excerpt.map_or(String::new(), |text| format!("; its output has: {text}"));

@@ -20,13 +20,13 @@ struct Start {
 
 pub(super) fn note_spawn(context: &UnitContext, process: &Process, program: &ProgramSpec) {
     if !program.fast_start && fast_start::jar_command(program).is_ok() {
-        let tag = format!("{}/{process}", context.mark);
+        let tag = format!("{}/{process}", context.tag);
         STARTS.lock().push(Start { tag, began: Instant::now(), subscribed: None });
     }
 }
 
 pub(super) fn note_started(context: &UnitContext, process: &Process) {
-    let tag = format!("{}/{process}", context.mark);
+    let tag = format!("{}/{process}", context.tag);
     if let Some(start) = STARTS.lock().iter_mut().rfind(|start| start.tag == tag) {
         start.subscribed = Some(Instant::now());
     }

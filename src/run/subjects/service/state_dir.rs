@@ -9,7 +9,7 @@ use crate::run::context::UnitContext;
 
 /// It is among the run's temporary files, so that it is also removed after a crash of the runner.
 fn of_unit(context: &UnitContext) -> PathBuf {
-    context.spawner.temp_folder().join(format!("{}-state", context.mark))
+    context.spawner.temp_folder().join(format!("{}-state", context.tag))
 }
 
 /// A migration, a probe or a reset command has no number, and counts as the first instance.

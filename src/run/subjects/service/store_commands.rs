@@ -42,7 +42,7 @@ impl StoreCommands for UnitContext {
         let built = build_once(self, worker, words, &process).await;
         let built =
             built.map_err(|error| CommandError::Failed(format!("cannot start: {error}")))?;
-        let tag = format!("{}/{process}", self.mark);
+        let tag = format!("{}/{process}", self.tag);
         let outcome = run_to_end(&self.spawner, built.clone(), tag.clone(), STORE_TIMEOUT).await;
         if launches::take_tls_failure(&launches::of(self, &process)) && outcome.is_err() {
             return run_to_end(&self.spawner, built, tag, STORE_TIMEOUT).await;

@@ -47,7 +47,7 @@ pub(super) fn start(
     frame: Option<FaultStage>,
 ) {
     let event = match &frame {
-        Some(FaultStage::FrameStruck { events, .. }) => events.first().cloned(),
+        Some(FaultStage::FrameInjected { events, .. }) => events.first().cloned(),
         _ => None,
     };
     let step = ActiveStep { context: Arc::clone(context), id: entry.id, step: entry.step, event };
@@ -151,7 +151,7 @@ impl ActiveStep {
     /// How many copies of its frame the proxy forwarded; `None` if the connection closed first.
     async fn wait_for_proxy(&self) -> Option<u32> {
         let copies = || match self.context.progress().chaos.lock().trigger_receipts.get(&self.id) {
-            Some(FaultStage::FrameStruck { passed, .. }) => Some(*passed),
+            Some(FaultStage::FrameInjected { passed, .. }) => Some(*passed),
             _ => None,
         };
         wait_at_most(FORWARD_TIMEOUT, || copies().is_some()).await;

@@ -204,7 +204,7 @@ fn duration_of(fault: &InteractionFault) -> Duration {
 fn receipt(fault: &InteractionFault, request: &Request<'_>) -> FaultStage {
     let is_applied_first = fault.action.acts_on_response() && request.side == Side::OneWay;
     let is_applied_later = fault.action.applies_after_hold();
-    FaultStage::FrameStruck {
+    FaultStage::FrameInjected {
         process: request.process.clone(),
         frame: request.label.to_owned(),
         id: None,

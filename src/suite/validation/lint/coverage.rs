@@ -62,7 +62,7 @@ pub(super) fn trigger_can_match(
     let workload = &validator.scenario.workload;
     let role = validator.role_of(&trigger.worker);
     let Some(selection) = EventSelector::from_event_set(set) else {
-        return set == EventSet::Struck;
+        return set == EventSet::Affected;
     };
     // A redriver receives only dead letters.
     if role == Some(Role::Redriver) && matches!(set, EventSet::Poison | EventSet::Healthy) {

@@ -67,7 +67,7 @@ fn lint_slow_handlers(validator: &mut Validator) {
             let late_events = sampled_mask(&rule.of, workload);
             let has_late_event = |set: EventSet| {
                 let Some(selection) = EventSelector::from_event_set(set) else {
-                    return set == EventSet::Unstruck;
+                    return set == EventSet::Unaffected;
                 };
                 let members = sampled_mask(&selection, workload);
                 late_events.iter().zip(members).any(|(is_late, is_member)| *is_late && is_member)

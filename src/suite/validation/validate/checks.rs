@@ -108,7 +108,7 @@ pub(super) fn validate_event_set(validator: &mut Validator, route: &YamlPath, se
     let has_affected_events = validator.faults().any(FaultSpec::lists_affected_events);
     let has_members = |selection: EventSelector| selection.matches_any_event(workload);
     let reason = match set {
-        EventSet::Struck if !has_affected_events => "no fault targets an event",
+        EventSet::Affected if !has_affected_events => "no fault targets an event",
         _ if workload.events == 0 || EventSelector::from_event_set(set).is_none_or(has_members) => {
             return;
         }

@@ -56,7 +56,7 @@ fn validate_control(validator: &mut Validator, route: &YamlPath, control: &Contr
         }
     } else if control.change.lies.is_empty() {
         // With `lies`, the control has affected events even if the scenario has none.
-        checks::validate_event_set(validator, &route.key("strikes"), control.strikes);
+        checks::validate_event_set(validator, &route.key("strikes"), control.fails_on);
     }
     let earlier_problems = validator.problems.len();
     validate_change(validator, &change_route, control);

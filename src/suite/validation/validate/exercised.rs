@@ -50,7 +50,7 @@ fn max_set_size(workload: &Workload, set: EventSet) -> u32 {
         EventSet::Marked => length(&workload.marked),
         EventSet::Healthy => workload.events.saturating_sub(length(&workload.poison)),
         EventSet::Unmarked => workload.events.saturating_sub(length(&workload.marked)),
-        EventSet::All | EventSet::Struck | EventSet::Unstruck => workload.events,
+        EventSet::All | EventSet::Affected | EventSet::Unaffected => workload.events,
     }
 }
 

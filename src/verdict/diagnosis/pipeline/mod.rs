@@ -128,7 +128,7 @@ impl<'a> Pipeline<'a> {
         let has_fault = self.trace.history.global_events().any(|event| {
             let Event::Fault(step) = event else { return false };
             match &step.stage {
-                FaultStage::FrameStruck { process, .. } | FaultStage::Killed { process, .. } => {
+                FaultStage::FrameInjected { process, .. } | FaultStage::Killed { process, .. } => {
                     process.belongs_to(service)
                 }
                 _ => false,

@@ -42,7 +42,7 @@ pub(super) fn entries<'a>(
             else {
                 continue;
             };
-            if let FaultStage::FrameStruck { process, frame, passed, .. } = stage {
+            if let FaultStage::FrameInjected { process, frame, passed, .. } = stage {
                 let verb = if is_trigger { "triggered by" } else { "affects" };
                 let request = match unit.scope.faults.iter().find(|spec| spec.id() == id) {
                     Some(FaultSpec::Interaction(spec)) if is_trigger => {
@@ -84,9 +84,10 @@ impl FaultRecords<'_> {
     fn triggering_frame_index(&self) -> Option<usize> {
         let trigger_index =
             self.stages.windows(2).position(|pair| match (pair[0].1, pair[1].1) {
-                (FaultStage::Triggered { process, event, .. }, FaultStage::FrameStruck { .. }) => {
-                    process.is_some() || event.is_some()
-                }
+                (
+                    FaultStage::Triggered { process, event, .. },
+                    FaultStage::FrameInjected { .. },
+                ) => process.is_some() || event.is_some(),
                 _ => false,
             })?;
         Some(trigger_index + 1)

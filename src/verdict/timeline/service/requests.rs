@@ -69,19 +69,19 @@ pub(super) fn api_steps(
             Some(status) => format!("responds with status {status}"),
             None => String::from("does not respond"),
         };
-        let lanes = (builder.worker_lane(&sent.process), None);
+        let ends = (builder.worker_index(&sent.process), None);
         let process = Some(&sent.process);
-        steps.push(Step::work(sent.sent_us, process, "receives the request", event, lanes));
-        steps.push(Step::work(record.at_us, process, &response, event, lanes));
+        steps.push(Step::work(sent.sent_us, process, "receives the request", event, ends));
+        steps.push(Step::work(record.at_us, process, &response, event, ends));
     }
     steps
 }
 
 fn step(request: &TracedRequest, at_us: u64, event: &str, builder: &TimelineBuilder<'_>) -> Step {
-    let broker = Some(builder.broker_lane());
+    let broker = Some(builder.broker_index());
     let mut remark = String::new();
     let (action, target, to) = match &request.target {
-        RequestTarget::Statement(sql) => ("sends", sql.as_str(), Some(builder.database_lane())),
+        RequestTarget::Statement(sql) => ("sends", sql.as_str(), Some(builder.database_index())),
         RequestTarget::Topic(topic) => ("publishes to", topic.as_str(), broker),
         RequestTarget::BrokerCommit => ("sends the commit of its Kafka transaction", "", broker),
         RequestTarget::Route { endpoint, route, has_idempotency_key } => {
@@ -90,8 +90,8 @@ fn step(request: &TracedRequest, at_us: u64, event: &str, builder: &TimelineBuil
             ("sends", route.as_str(), None)
         }
     };
-    let lanes = (builder.worker_lane(&request.process), to);
-    let step = Step::work(at_us, Some(&request.process), action, event, lanes);
+    let ends = (builder.worker_index(&request.process), to);
+    let step = Step::work(at_us, Some(&request.process), action, event, ends);
     Step { target: target.to_owned(), remark, ..step }
 }
 

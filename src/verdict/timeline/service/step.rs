@@ -29,19 +29,19 @@ impl From<TimelineEntry> for Step {
 }
 
 impl Step {
-    /// Something that a service did with an event, from one lane to another.
+    /// Something that a service did with an event, from one participant to another.
     pub(super) fn work(
         at_us: u64,
         process: Option<&Process>,
         action: &str,
         event: &str,
-        (lane, to): (Option<usize>, Option<usize>),
+        (from, to): (Option<usize>, Option<usize>),
     ) -> Self {
         let subject = if process.is_some() { "" } else { "the service " };
         let words = format!("{subject}{action}");
         let events = vec![event.to_owned()];
         let entry =
-            TimelineEntry { at_us, kind: TimelineEntryKind::Frame, lane, to, events, words };
+            TimelineEntry { at_us, kind: TimelineEntryKind::Frame, from, to, events, words };
         Self { process: process.cloned(), is_work: true, ..entry.into() }
     }
 

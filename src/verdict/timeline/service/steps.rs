@@ -68,9 +68,9 @@ pub(super) fn traced(
     }
     for (index, step) in steps.iter().enumerate().filter(|(_, step)| !has_details(step, history)) {
         let write = write_by_step.get(&index).copied();
-        let lanes = lanes_of(step, builder);
+        let ends = ends_of(step, builder);
         for (at_us, text) in describe_step(step, write, faults) {
-            let entry = Step::work(at_us, Some(&step.process), &text, event, lanes);
+            let entry = Step::work(at_us, Some(&step.process), &text, event, ends);
             // The number of repetitions varies between any two runs.
             entries.push(Step { is_work: at_us == step.first_us, ..entry });
         }
@@ -116,8 +116,8 @@ pub(super) fn overtakers(
         let own_us = own_steps.iter().filter(has_action).map(|step| step.last_us).max()?;
         let first = later_steps.iter().filter(has_action).min_by_key(|step| step.first_us)?;
         let text = format!("{verb} {}, a later event of the same key", first.event);
-        let lanes = lanes_of(first, builder);
-        let step = Step::work(first.first_us, Some(&first.process), &text, &first.event, lanes);
+        let ends = ends_of(first, builder);
+        let step = Step::work(first.first_us, Some(&first.process), &text, &first.event, ends);
         // Before a mere repetition, the later event is in its right place.
         let is_work = own_steps.iter().filter(has_action).all(|own| own.first_us > first.first_us);
         (first.first_us < own_us).then_some(Step { is_work, ..step })
@@ -185,9 +185,9 @@ fn may_belong_to(
 /// The step for a write whose commit was not traced.
 fn write_step(write: &CommittedWrite, builder: &TimelineBuilder<'_>) -> Step {
     let writer = write.process.as_ref();
-    let lane = writer.and_then(|process| builder.worker_lane(process));
-    let lanes = (lane, Some(builder.database_lane()));
-    let step = Step::work(write.committed_us, writer, &describe_write(write), &write.event, lanes);
+    let from = writer.and_then(|process| builder.worker_index(process));
+    let ends = (from, Some(builder.database_index()));
+    let step = Step::work(write.committed_us, writer, &describe_write(write), &write.event, ends);
     if write.event.is_empty() { step.without_id() } else { step }
 }
 
@@ -200,8 +200,8 @@ pub(super) fn call_step(
     let HttpCall { process, endpoint, method, status, .. } = call;
     let effect = if call.is_effect { "an effect" } else { "no new effect" };
     let text = format!("sends HTTP {method} to {endpoint}: status {status}, {effect}");
-    let lane = process.as_ref().and_then(|process| builder.worker_lane(process));
-    let mut step = Step::work(at_us, process.as_ref(), &text, timeline.event, (lane, None));
+    let from = process.as_ref().and_then(|process| builder.worker_index(process));
+    let mut step = Step::work(at_us, process.as_ref(), &text, timeline.event, (from, None));
     let has_request_step =
         requests::all(timeline.history).any(|request| Some(&request.process) == process.as_ref());
     if has_request_step {
@@ -271,12 +271,12 @@ fn error_name(code: &str) -> &'static str {
     }
 }
 
-fn lanes_of(step: &TracedStep, builder: &TimelineBuilder<'_>) -> (Option<usize>, Option<usize>) {
-    let worker = builder.worker_lane(&step.process);
-    let database = Some(builder.database_lane());
+fn ends_of(step: &TracedStep, builder: &TimelineBuilder<'_>) -> (Option<usize>, Option<usize>) {
+    let worker = builder.worker_index(&step.process);
+    let database = Some(builder.database_index());
     match step.action {
         Statement | Commit | Rollback => (worker, database),
         SqlError(_) => (database, worker),
-        Publish | OffsetCommit | Ack | Nack => (worker, Some(builder.broker_lane())),
+        Publish | OffsetCommit | Ack | Nack => (worker, Some(builder.broker_index())),
     }
 }

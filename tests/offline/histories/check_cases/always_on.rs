@@ -154,7 +154,7 @@ fn settled() -> CaseGroup {
     };
     CaseGroup::new("settled", AnyCheck::Always(AlwaysOn::Settled), default_scope())
         .holds("nothing-changed", unchanged().and(waited(true)))
-        .evidence(EvidenceSource::Ledger)
+        .evidence(EvidenceSource::Database)
         .holds("the-mark-moved-past-no-message", {
             let history = HistoryBuilder::new().extend([planned(1), confirmed(1, "7:0")]);
             let history = history.and(settle_done(SettleStep::Expected)).and(reads_done());

@@ -32,7 +32,7 @@ fn issued() -> CaseGroup {
         || HistoryBuilder::new().extend([planned(1), planned(3), confirmed(1, "0@0")]);
     CaseGroup::check("issued", r#"{"issued": {"stock": 2}}"#, default_scope())
         .holds("two-of-three", two_of_three())
-        .evidence(EvidenceSource::Ledger)
+        .evidence(EvidenceSource::Database)
         .holds("nobody-else-asked", {
             first_confirmed().and(confirmed(3, "0@1")).extend([first(), second(), reads_done()])
         })
@@ -113,7 +113,7 @@ fn sums() -> CaseGroup {
     let correct = || likes().and(total("k1", 2));
     CaseGroup::check("sums", r#"{"sums": {}}"#, default_scope())
         .holds("three-likes-and-an-unlike", correct())
-        .evidence(EvidenceSource::Ledger)
+        .evidence(EvidenceSource::Database)
         .holds("an-unknown-publication-adds-nothing", {
             correct().extend([adds(2, 1), publish_result(2, CallOutcome::Unknown, None)])
         })
@@ -161,7 +161,7 @@ fn lookups() -> CaseGroup {
     let long_log = |pages| short_log().extend([lookup(1, pages, 90), lookup(3, 2, 90)]);
     CaseGroup::check("lookups", r#"{"lookups": {}}"#, default_scope())
         .holds("as-many-as-before", long_log(2))
-        .evidence(EvidenceSource::Ledger)
+        .evidence(EvidenceSource::Database)
         .holds("fewer-than-before", long_log(1))
         .violated("one-has-become-dearer", &[1], long_log(9))
         .indeterminate("asked-once", short_log())

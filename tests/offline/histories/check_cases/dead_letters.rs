@@ -289,7 +289,7 @@ fn redrive_known() -> CaseGroup {
         |event: &Event| matches!(event, Event::Probe(state) if state.when == ProbeTiming::After);
     CaseGroup::check("redrive_known", spec, default_scope())
         .holds("recorded-and-copied", finished(1, 1))
-        .evidence(EvidenceSource::Ledger)
+        .evidence(EvidenceSource::Database)
         .holds("recorded-and-effective", processed())
         .holds("the-only-letter", only_first_recorded().without(|event| *event == poison(3)))
         .violated("published-twice-is-no-return", &[2, 3], {

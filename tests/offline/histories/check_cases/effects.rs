@@ -49,7 +49,7 @@ fn effects() -> CaseGroup {
         default_scope(),
     )
     .holds("one-each", one_each().and(reads_done()))
-    .evidence(EvidenceSource::Ledger)
+    .evidence(EvidenceSource::Database)
     .holds("corrected-in-its-own-transaction", {
         with_extra_row(audit_row(3, "UPDATE", 2, CONSUMER, 2))
     })
@@ -153,11 +153,11 @@ fn deliveries() -> CaseGroup {
             let blocker = process(CONSUMER);
             paused().and(redelivery()).and(Event::Blocked { event: event_id(1), waiter, blocker })
         })
-        .evidence(EvidenceSource::Ledger)
+        .evidence(EvidenceSource::Database)
         .holds("effects-by-two-processes", {
             paused().extend([effect(1, CONSUMER, 1), effect(2, RESTARTED, 1)])
         })
-        .evidence(EvidenceSource::Ledger)
+        .evidence(EvidenceSource::Database)
         .holds("the-broker-counted-them", paused().and(redelivery()).and(source_counts(2)))
         .evidence(EvidenceSource::Broker)
         .holds("seen-on-the-links-of-a-program", {
@@ -282,7 +282,7 @@ fn add_single_deliveries_with_faults(group: CaseGroup) -> CaseGroup {
                 .and(final_cursor(committed(2)))
         })
         .holds("an-ack-that-came-after-the-death-of-its-sender", {
-            let late_ack = FaultStage::FrameStruck {
+            let late_ack = FaultStage::FrameInjected {
                 process: process(CONSUMER),
                 frame: String::from("Ack"),
                 id: None,

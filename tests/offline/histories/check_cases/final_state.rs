@@ -60,7 +60,7 @@ fn answers() -> CaseGroup {
     let answered = |n| inbox_row(n, Some("effect 1"));
     CaseGroup::check("answers", r#"{"answers": {"of": "all"}}"#, default_scope())
         .holds("both", two_on_kafka().extend([answered(1), answered(2)]).and(reads_done()))
-        .evidence(EvidenceSource::Ledger)
+        .evidence(EvidenceSource::Database)
         .holds("one-that-may-not-exist", second_unconfirmed().and(answered(1)).and(reads_done()))
         .violated("one-never-handled", &[2], two_on_kafka().and(answered(1)).and(reads_done()))
         .violated("a-row-that-nobody-finished", &[2], {
@@ -111,7 +111,7 @@ fn balance() -> CaseGroup {
     let audit = |rows: Vec<Event>| HistoryBuilder::new().extend(rows).and(reads_done());
     CaseGroup::check("balance", r#"{"balance": {"never_below": 0}}"#, default_scope())
         .holds("like-then-unlike", audit(vec![adds(1, 1, 1), adds(2, 2, -1)]))
-        .evidence(EvidenceSource::Ledger)
+        .evidence(EvidenceSource::Database)
         .holds("an-amount-that-is-corrected", {
             let update = with_amount(audit_row(2, "UPDATE", 2, CONSUMER, 1), 1, 2);
             audit(vec![adds(1, 1, 1), update, adds(3, 2, -2)])

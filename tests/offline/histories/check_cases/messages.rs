@@ -345,7 +345,7 @@ fn order_by_effect() -> CaseGroup {
     };
     CaseGroup::check("order", r#"{"order": {"by": "effect"}}"#, default_scope())
         .holds("as-published", effects(&[1, 2, 3, 4]))
-        .evidence(EvidenceSource::Ledger)
+        .evidence(EvidenceSource::Database)
         .holds("keys-do-not-wait-for-each-other", effects(&[2, 4, 1, 3]))
         .holds("one-left-out", effects(&[1, 4, 3]))
         .holds("recorded-in-another-order-than-made", {

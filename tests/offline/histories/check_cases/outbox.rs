@@ -34,7 +34,7 @@ fn announced() -> CaseGroup {
     let second_not_in_log = || with_rows_and_log(&both_orders, &[(1, "0@0")]);
     CaseGroup::check("announced", r#"{"announced": {"of": "all"}}"#, default_scope())
         .holds("both-out", with_rows_and_log(&both_orders, &both_messages))
-        .evidence(EvidenceSource::Ledger)
+        .evidence(EvidenceSource::Database)
         .holds("rolled-back-and-not-heard-of", with_rows_and_log(&first_order, &[(1, "0@0")]))
         .holds("trimmed-with-its-effect", second_not_in_log().and(effect(1, CONSUMER, 2)))
         .holds("saved-and-published-without-an-outbox", {

@@ -34,7 +34,7 @@ fn agrees() -> CaseGroup {
         .holds("the-newest-though-it-came-first", {
             newest_first().extend(correct_rows()).and(reads_done())
         })
-        .evidence(EvidenceSource::Ledger)
+        .evidence(EvidenceSource::Database)
         .violated("the-last-that-came", &[1, 3], {
             newest_first().extend([snapshot(1, 10), snapshot(0, 20)]).and(reads_done())
         })
@@ -63,7 +63,7 @@ fn reconciled() -> CaseGroup {
     };
     CaseGroup::check("reconciled", r#"{"reconciled": {"of": "poison"}}"#, default_scope())
         .holds("listed-and-no-other", workload().and(drift(1)).and(reads_done()))
-        .evidence(EvidenceSource::Ledger)
+        .evidence(EvidenceSource::Database)
         .violated("nothing-is-listed", &[1, 3], workload().and(reads_done()))
         .violated("a-clean-one-is-listed", &[2], {
             workload().extend([drift(1), drift(0)]).and(reads_done())

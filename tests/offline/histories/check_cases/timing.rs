@@ -72,14 +72,14 @@ fn overlap() -> CaseGroup {
         .holds("the-second-waits-for-the-first", {
             contended().and(lock_wait(1, SECOND, FIRST)).and(released())
         })
-        .evidence(EvidenceSource::Ledger)
+        .evidence(EvidenceSource::Database)
         .holds("an-effect-while-the-other-is-held", {
             processed_twice([effects_before(0), effects_after(1), released()])
         })
         .holds("the-trail-while-the-other-is-held", {
             processed_twice([effects_before(0), audited_in_pause(1), released()])
         })
-        .evidence(EvidenceSource::Ledger)
+        .evidence(EvidenceSource::Database)
         .violated("nobody-else", &[1], alone().and(released()))
         .violated("a-redriver-received-the-letter", &[1], {
             alone().extend([started(SECOND, Role::Redriver), received(SECOND, 1)]).and(released())

@@ -60,7 +60,7 @@ fn broker_refused() -> Event {
     let stage = FaultStage::Refused {
         pin: String::from("4.3.1"),
         now: container,
-        said: String::from("unknown record version"),
+        error: String::from("unknown record version"),
     };
     fault_step("upgrade", stage)
 }

@@ -119,7 +119,7 @@ fn bind(port: u16) -> io::Result<Vec<TcpListener>> {
 fn dispatch(stream: std::net::TcpStream) -> io::Result<()> {
     let address = stream.local_addr()?;
     let owner = SocketOwner::find(stream.peer_addr()?, address);
-    let tag = owner.and_then(|owner| owner.mark).unwrap_or_default();
+    let tag = owner.and_then(|owner| owner.tag).unwrap_or_default();
     let all = routes();
     let mut of_port = all.get(&address.port()).into_iter().flatten();
     if let Some(route) = of_port.find(|route| tag.starts_with(&route.tag_prefix)) {

@@ -104,7 +104,7 @@ impl Listeners {
             let context = context.upgrade()?;
             Some(match clients::identify(&context, container_address(peer, anchor)) {
                 Some(process) => {
-                    Client::Container(SocketOwner::tagged(format!("{}/{process}", context.mark)))
+                    Client::Container(SocketOwner::tagged(format!("{}/{process}", context.tag)))
                 }
                 None => Client::Dependency(Arc::clone(context.proxies()?.connections_to(server))),
             })

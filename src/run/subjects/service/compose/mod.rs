@@ -146,7 +146,7 @@ pub(super) async fn place(
     compose.clients.lock().processes.insert(instances[index].address, process.clone());
     let mut template = sandbox.template(version, &instances[index]);
     template.body.stop_signal.clone_from(&version.stop_signal);
-    context.spawner.set_template(format!("{}/{process}", context.mark), template);
+    context.spawner.set_template(format!("{}/{process}", context.tag), template);
     Ok(spec)
 }
 
@@ -222,7 +222,7 @@ impl ComposeUnit {
             self.start_containers(context, sandbox).await?;
         }
         let mut tunnels = std::mem::take(&mut *self.tunnels.lock().await);
-        for (target, queue) in host::connections(&self.stack, &context.mark)? {
+        for (target, queue) in host::connections(&self.stack, &context.tag)? {
             let incoming = Incoming::Queue(queue);
             match target {
                 Target::Replaced(server) => self.listeners.serve(context, &server, incoming, None),
@@ -330,7 +330,7 @@ impl ComposeUnit {
         let launch = launches::add_dependency(context, &service.name, &image.id, anchor.address);
         let mut may_repeat = true;
         let dependency = loop {
-            let env = registry_settings(service, &context.mark);
+            let env = registry_settings(service, &context.tag);
             let started = Arc::new(sandbox.start_dependency(service, image, env).await?);
             self.add_dependency(Arc::clone(&started));
             let ready = started.wait_until_ready(&self.stack, image, context.deadline.at()).await;

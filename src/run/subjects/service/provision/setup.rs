@@ -161,11 +161,11 @@ async fn publish(
 
     let (sender, mut messages) = unbounded_channel();
     let log = context.stderr_path(&process);
-    let output = OutputConfig { said: sender, claims_max: Some(u64::MAX), log: &log };
+    let output = OutputConfig { messages: sender, claims_max: Some(u64::MAX), log: &log };
     let program = context.worker_build(spec).program.clone();
-    let _guard = KillTreeOnDrop(format!("{}/{process}", context.mark));
+    let _guard = KillTreeOnDrop(format!("{}/{process}", context.tag));
     let producer =
-        LiveWorker::start(&context.spawner, program, process, &context.mark, output, drop).await?;
+        LiveWorker::start(&context.spawner, program, process, &context.tag, output, drop).await?;
     producer.send(&ToWorker::Start(Box::new(start)));
     while unconfirmed > 0 {
         let timeout = context.deadline.at().saturating_duration_since(Instant::now());

@@ -93,8 +93,8 @@ fn is_foreign(context: &UnitContext, name: &str) -> bool {
     if is_existing_cluster(context) {
         return !context.may_use(name);
     }
-    let run = context.mark.strip_suffix(context.short.as_str()).unwrap_or(&context.mark);
-    name.contains(run) && !name.contains(&context.mark)
+    let run = context.tag.strip_suffix(context.short.as_str()).unwrap_or(&context.tag);
+    name.contains(run) && !name.contains(&context.tag)
 }
 
 fn failure(name: &str, error: impl std::fmt::Display) -> EnvError {
@@ -106,7 +106,7 @@ fn failure(name: &str, error: impl std::fmt::Display) -> EnvError {
 pub(super) async fn create_project_topics(context: &UnitContext) -> Result<(), EnvError> {
     let mut leases = leases_of(context).await;
     for resource in declared_resources(context) {
-        leases.take(&resource, &context.mark);
+        leases.take(&resource, &context.tag);
     }
     drop(leases);
     let Some(broker) = project_broker(context) else { return Ok(()) };
@@ -141,7 +141,7 @@ async fn create(
     if state.is_released || state.topics.contains(topic) || state.topics.len() >= MAX_TOPICS {
         return Ok(());
     }
-    leases_of(context).await.take(resource_of(context.unit.broker, topic), &context.mark);
+    leases_of(context).await.take(resource_of(context.unit.broker, topic), &context.tag);
     let default_partitions = project_broker(context).and_then(|broker| broker.default_partitions);
     let partitions = partitions.or(default_partitions).unwrap_or(1).max(1);
     let mut names = address_of(context, topic);
@@ -201,7 +201,7 @@ pub(super) async fn ensure_namespace(
     if is_ready || is_known || state.is_released {
         return Ok(());
     }
-    leases_of(context).await.take(namespace, &context.mark);
+    leases_of(context).await.take(namespace, &context.tag);
     let admin = pulsar_admin(context)?;
     admin.create_namespace(namespace).await.map_err(|error| failure(namespace, error))?;
     if !creates_topics {
@@ -220,7 +220,7 @@ pub(super) async fn create_requested(context: &UnitContext, frame: &Frame) -> Op
     let mut new_topics = creation.topics();
     new_topics.retain(|topic| !state.is_released && state.requested.insert(topic.clone()));
     for topic in &new_topics {
-        leases_of(context).await.take(topic, &context.mark);
+        leases_of(context).await.take(topic, &context.tag);
     }
     creation.answer(&context.broker_url(), &new_topics).await
 }
@@ -241,7 +241,7 @@ pub(super) async fn remove_all(context: &UnitContext) {
     state_of(context).await.is_released = true;
     let declared = declared_resources(context);
     let mut leases = leases_of(context).await;
-    let unused = leases.release(&context.mark);
+    let unused = leases.release(&context.tag);
     for resource in unused.iter().filter(|resource| !declared.contains(*resource)) {
         let topic = match context.unit.broker {
             BrokerKind::Kafka => resource.clone(),

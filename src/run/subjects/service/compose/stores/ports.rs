@@ -125,7 +125,7 @@ pub(super) async fn serve(
         let owner = match origin {
             Origin::Host => SocketOwner::of_peer(&client),
             Origin::Network => clients::identify(&context, address.ip())
-                .map(|process| SocketOwner::tagged(format!("{}/{process}", context.mark))),
+                .map(|process| SocketOwner::tagged(format!("{}/{process}", context.tag))),
         };
         let server = Arc::clone(&server);
         Some(async move {
