@@ -17,8 +17,12 @@ mod suite {
     }
 
     pub(crate) mod parse {
-        pub(crate) fn parse_document_with_line(text: &str) -> Result<serde_json::Value, String> {
-            serde_json::from_str(text).map_err(|error| error.to_string())
+        pub(crate) type DocumentError = serde_json::Error;
+
+        pub(crate) fn parse_document_with_line(
+            text: &str,
+        ) -> Result<serde_json::Value, DocumentError> {
+            serde_json::from_str(text)
         }
     }
 }

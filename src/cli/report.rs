@@ -71,7 +71,8 @@ fn write_conformance(dir: &Path, implementation_file: &Path) -> Result<String, S
     let with_path = |reason: String| format!("{}: {reason}", implementation_file.display());
     let text = user_file::read_text(implementation_file, FileKind::CONFORMANCE)
         .map_err(|e| e.to_string())?;
-    let implementation: Implementation = parse_document(&text).map_err(with_path)?;
+    let implementation: Implementation =
+        parse_document(&text).map_err(|error| with_path(error.to_string()))?;
     implementation.validate().map_err(with_path)?;
     let _lock = DirectoryLock::acquire(dir).map_err(|e| format!("cannot judge: {e}"))?;
     let run = SavedRun::load(dir).map_err(|e| format!("cannot judge: {e}"))?;

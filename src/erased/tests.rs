@@ -80,16 +80,15 @@ fn describe(result: &serde_json::Result<impl Debug>) -> String {
     }
 }
 
-/// Asserts that erasure changes nothing, and returns the description of the result for the text.
-fn compare(text: &str) -> Result<String, String> {
+/// Asserts that erasure changes nothing, and returns the result for the text.
+fn compare(text: &str) -> serde_json::Result<Document> {
     if let Ok(json) = serde_json::from_str::<Value>(text) {
         let direct = serde_json::from_value::<Document>(json.clone());
         assert_eq!(describe(&from_value::<Document>(json)), describe(&direct), "value of {text}");
     }
     let direct = serde_json::from_str::<Document>(text);
-    let description = describe(&direct);
-    assert_eq!(describe(&from_json::<Document>(text)), description, "{text}");
-    if direct.is_ok() { Ok(description) } else { Err(description) }
+    assert_eq!(describe(&from_json::<Document>(text)), describe(&direct), "{text}");
+    direct
 }
 
 /// A `Value` holds larger integers as floats, so the rest of its document would not be read.
@@ -126,7 +125,9 @@ fn invalid_documents_have_the_same_errors() {
         (r#"{"items": ["#, "Eof: "),
         (&too_deep, "recursion limit exceeded"),
     ] {
-        let error = compare(text).expect_err(text);
+        let result = compare(text);
+        assert!(result.is_err(), "{text}");
+        let error = describe(&result);
         assert!(error.contains(expected), "{text}: {error}");
     }
 }

@@ -43,8 +43,8 @@ pub(crate) use self::origins::{
     conceal_imported_text, conceals_imported_text, protect_name, register_origin, without_labels,
 };
 pub(crate) use self::references::{
-    externalize, inherit_variable, inherited_values, literal_parts, register_process,
-    resolve_references, unresolved_references,
+    UnsetVariable, externalize, inherit_variable, inherited_values, literal_parts,
+    register_process, resolve_references, unresolved_references,
 };
 pub(crate) use self::source_line::SourceLine;
 pub(crate) use self::stand_ins::{show_column, show_path};

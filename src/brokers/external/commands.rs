@@ -143,9 +143,9 @@ impl ClusterSession {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::suite::parse::parse_document_with_line;
+    use crate::suite::parse::{DocumentError, parse_document_with_line};
 
-    fn parse(kill: &str) -> std::result::Result<Commands, String> {
+    fn parse(kill: &str) -> std::result::Result<Commands, DocumentError> {
         parse_document_with_line(&format!("stop: true\nkill: {kill}\nstart: [up]\n"))
     }
 
@@ -157,7 +157,7 @@ mod tests {
             assert_eq!(commands.of(Step::Stop), ["true"]);
         }
         assert!(parse("''").expect("valid").has_empty_one());
-        let error = parse("signal 'my broker").expect_err("invalid");
+        let error = parse("signal 'my broker").expect_err("invalid").to_string();
         assert!(error.contains("unclosed quote"), "{error}");
     }
 }

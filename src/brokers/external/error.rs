@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use super::client_properties::PropertiesError;
 use super::cluster_file::MAX_PREFIX_BYTES;
 use crate::names::BrokerKind;
+use crate::suite::parse::DocumentError;
 use crate::user_file::{ReadError, ReadProblem};
 
 #[derive(Debug, thiserror::Error)]
@@ -15,9 +16,8 @@ pub(crate) enum ClusterError {
     /// For a credential or a certificate.
     #[error(transparent)]
     UnreadableReference(#[from] ReadError),
-    /// From the YAML parser.
-    #[error("{0}")]
-    Syntax(String),
+    #[error(transparent)]
+    Syntax(DocumentError),
     #[error(transparent)]
     Properties(#[from] PropertiesError),
     #[error("{0}: {1}")]

@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     /// A request that fails with each of these codes in turn, and then succeeds.
-    async fn request(codes: &[RDKafkaErrorCode], limit: Duration) -> Result<(), String> {
+    async fn request(codes: &[RDKafkaErrorCode], limit: Duration) -> Result<(), BrokerError> {
         let mut codes = codes.iter().copied();
         let attempt = || {
             std::future::ready(match codes.next() {
@@ -137,15 +137,14 @@ mod tests {
                 None => Ok(()),
             })
         };
-        let result = retry("read", limit, RequestFailure::is_transient, attempt).await;
-        result.map_err(|error| error.to_string())
+        retry("read", limit, RequestFailure::is_transient, attempt).await
     }
 
     #[tokio::test]
     async fn an_election_is_retried_until_the_limit() {
         let codes = [NotCoordinator, CoordinatorLoadInProgress, NotLeaderForPartition];
-        assert_eq!(request(&codes, Duration::from_secs(60)).await, Ok(()));
-        let error = request(&codes, Duration::ZERO).await.expect_err("no time to retry");
+        request(&codes, Duration::from_secs(60)).await.expect("retried");
+        let error = request(&codes, Duration::ZERO).await.expect_err("no time to retry").detail;
         assert!(error.contains("NotCoordinator") && !error.contains("the user needs"), "{error}");
     }
 
@@ -157,7 +156,7 @@ mod tests {
             (InvalidReplicationFactor, None),
         ] {
             let error = request(&[code], Duration::from_secs(60)).await.expect_err("not retried");
-            assert_eq!(error.split_once("; ").map(|(_, advice)| advice), advice, "{error}");
+            assert_eq!(error.detail.split_once("; ").map(|(_, advice)| advice), advice, "{error}");
         }
     }
 }

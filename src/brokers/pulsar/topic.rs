@@ -199,7 +199,7 @@ mod tests {
     use crate::names::TopicRole;
 
     /// Reads one entry from a server that sends these responses, one per connection, and exits.
-    fn read_entry(responses: &'static [(&str, &str)]) -> Result<Vec<u8>, String> {
+    fn read_entry(responses: &'static [(&str, &str)]) -> Result<Vec<u8>, BrokerError> {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let base = format!("http://{}", listener.local_addr().unwrap());
         std::thread::spawn(move || {
@@ -218,7 +218,7 @@ mod tests {
             let topic = Topic::new(&admin, "public/u-1/orders");
             let deadline = Instant::now() + Duration::from_secs(2);
             let result = topic.fetch_entry(topic.name, (3, 0), deadline).await;
-            result.map(|(_, body)| body).map_err(|error| error.to_string())
+            result.map(|(_, body)| body)
         })
     }
 
@@ -269,9 +269,9 @@ mod tests {
 
     #[test]
     fn only_transient_errors_are_retried() {
-        assert_eq!(read_entry(&[("500 Server Error", "{}"), ("200 OK", "x")]), Ok(vec![b'x']));
+        assert_eq!(read_entry(&[("500 Server Error", "{}"), ("200 OK", "x")]).unwrap(), b"x");
         // A retry would end with a refused connection.
-        let error = read_entry(&[("404 Not Found", "{}")]).unwrap_err();
+        let error = read_entry(&[("404 Not Found", "{}")]).unwrap_err().to_string();
         assert!(error.contains("3:0: 404"), "{error}");
     }
 
@@ -279,7 +279,7 @@ mod tests {
     fn a_read_waits_for_an_open_transaction_to_end() {
         const OPEN: &str =
             "200 OK\r\nX-Pulsar-txn-aborted: false\r\nX-Pulsar-txn-uncommitted: true";
-        assert_eq!(read_entry(&[(OPEN, "x"), (OPEN, "x"), ("200 OK", "x")]), Ok(vec![b'x']));
+        assert_eq!(read_entry(&[(OPEN, "x"), (OPEN, "x"), ("200 OK", "x")]).unwrap(), b"x");
     }
 
     #[test]

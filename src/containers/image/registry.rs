@@ -9,10 +9,27 @@ use serde_json::Value;
 
 use super::ImageError;
 use crate::containers::engine::DockerEngine;
+use crate::env::EnvError;
 use crate::env::docker::endpoint::cli_config;
 
 /// The domain that an image name without one implies. It is used only to look up credentials.
 const DEFAULT_DOMAIN: &str = "docker.io";
+
+/// Why stored credentials cannot be read.
+#[derive(Debug, thiserror::Error)]
+enum LoginError {
+    #[error("invalid DOCKER_AUTH_CONFIG: {0}")]
+    InlineConfig(serde_json::Error),
+    #[error(transparent)]
+    ConfigFile(EnvError),
+    /// The helper's output is left out: it could contain a secret, and this text goes into reports.
+    #[error("`{helper}` returned none for {key}")]
+    Helper { helper: String, key: String },
+    #[error(transparent)]
+    Retrieval(CredentialRetrievalError),
+    #[error(transparent)]
+    Task(tokio::task::JoinError),
+}
 
 /// `platform` defaults to the engine's. An error includes the registry's response and whether
 /// credentials were sent.
@@ -24,7 +41,7 @@ pub(super) async fn pull(
     let domain = domain_of(name).to_owned();
     let lookup = tokio::task::spawn_blocking(move || credentials(&domain)).await;
     // A broken credential helper must not prevent the pull of a public image.
-    let (login, note) = match lookup.unwrap_or_else(|error| Err(error.to_string())) {
+    let (login, note) = match lookup.unwrap_or_else(|error| Err(LoginError::Task(error))) {
         Ok(Some(login)) => (Some(login), "stored credentials were used".to_owned()),
         Ok(None) => (None, "no `docker login` credentials for this registry".to_owned()),
         Err(reason) => (None, format!("no credentials were used: {reason}")),
@@ -61,19 +78,18 @@ fn domain_of(name: &str) -> &str {
     }
 }
 
-fn credentials(domain: &str) -> Result<Option<DockerCredentials>, String> {
+fn credentials(domain: &str) -> Result<Option<DockerCredentials>, LoginError> {
     let inline = std::env::var("DOCKER_AUTH_CONFIG").unwrap_or_default();
     if !inline.is_empty() {
-        let config: Value = serde_json::from_str(&inline)
-            .map_err(|e| format!("invalid DOCKER_AUTH_CONFIG: {e}"))?;
+        let config: Value = serde_json::from_str(&inline).map_err(LoginError::InlineConfig)?;
         if let Some(login) = look_up(&config, domain)? {
             return Ok(Some(login));
         }
     }
-    look_up(&cli_config().map_err(|error| error.to_string())?, domain)
+    look_up(&cli_config().map_err(LoginError::ConfigFile)?, domain)
 }
 
-fn look_up(config: &Value, domain: &str) -> Result<Option<DockerCredentials>, String> {
+fn look_up(config: &Value, domain: &str) -> Result<Option<DockerCredentials>, LoginError> {
     if config.is_null() {
         return Ok(None);
     }
@@ -90,11 +106,10 @@ fn look_up(config: &Value, domain: &str) -> Result<Option<DockerCredentials>, St
             Ok(Some(DockerCredentials { username: Some(user), password: Some(secret), ..login }))
         }
         Err(CredentialRetrievalError::NoCredentialConfigured) => Ok(None),
-        // The helper's output could contain a secret, and this text goes into reports.
         Err(CredentialRetrievalError::HelperFailure { helper, .. }) => {
-            Err(format!("`{helper}` returned none for {key}"))
+            Err(LoginError::Helper { helper, key: key.to_owned() })
         }
-        Err(error) => Err(error.to_string()),
+        Err(error) => Err(LoginError::Retrieval(error)),
     }
 }
 
@@ -137,6 +152,6 @@ mod tests {
     #[test]
     fn a_missing_helper_is_reported_and_a_missing_file_is_not() {
         assert!(look_up(&json!({"credsStore": "ackproof-absent"}), "localhost").is_err());
-        assert_eq!(look_up(&Value::Null, "localhost"), Ok(None));
+        assert_eq!(look_up(&Value::Null, "localhost").expect("no file"), None);
     }
 }

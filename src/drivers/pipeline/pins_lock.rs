@@ -67,7 +67,7 @@ impl Lock {
         let error = |reason: String| format!("{}: {reason}; {}", path.display(), relock_hint(path));
         let text =
             user_file::read_text(path, FileKind::LOCK).map_err(|e| error(e.problem.to_string()))?;
-        let lock: Self = parse_document(&text).map_err(error)?;
+        let lock: Self = parse_document(&text).map_err(|e| error(e.to_string()))?;
         match lock.version {
             VERSION => Ok(lock),
             version => Err(error(format!("unsupported version {version}, expected {VERSION}"))),

@@ -9,6 +9,13 @@ use super::known::{self, Scope};
 use super::{detect, merge_ranges, register};
 use crate::names::syntax::is_safe_name;
 
+/// A reference to a variable that the environment lacks.
+#[derive(Debug, thiserror::Error)]
+#[error("environment variable `{name}` is not set: export it to resolve `{{env:{name}}}`")]
+pub(crate) struct UnsetVariable {
+    name: String,
+}
+
 struct Variables {
     /// The environment at startup.
     inherited: BTreeMap<String, String>,
@@ -77,21 +84,24 @@ fn references(text: &str) -> impl Iterator<Item = (&str, Range<usize>)> {
         .filter_map(|(inner, range)| Some((inner.strip_prefix("env:")?, range)))
 }
 
-fn lookup(name: &str) -> Result<String, String> {
+fn lookup(name: &str) -> Result<String, UnsetVariable> {
     let variables = variables();
     let stored = variables.literals.get(name).or_else(|| variables.inherited.get(name)).cloned();
-    stored.or_else(|| std::env::var(name).ok()).ok_or_else(|| {
-        format!("environment variable `{name}` is not set: export it to resolve `{{env:{name}}}`")
-    })
+    stored
+        .or_else(|| std::env::var(name).ok())
+        .ok_or_else(|| UnsetVariable { name: name.to_owned() })
 }
 
 /// An error for each reference that cannot be resolved.
 pub(crate) fn unresolved_references(text: &str) -> Vec<String> {
-    references(text).filter_map(|(name, _)| lookup(name).err()).collect()
+    references(text)
+        .filter_map(|(name, _)| lookup(name).err())
+        .map(|error| error.to_string())
+        .collect()
 }
 
 /// Substitutes each `{env:NAME}`. Substituted values are not scanned for further references.
-pub(crate) fn resolve_references(text: &str) -> Result<String, String> {
+pub(crate) fn resolve_references(text: &str) -> Result<String, UnsetVariable> {
     let mut resolved = String::new();
     let mut from = 0;
     for (name, range) in references(text) {

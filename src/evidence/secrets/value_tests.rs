@@ -122,5 +122,6 @@ fn placeholders_and_ordinary_settings_are_not_replaced() {
 fn a_literal_does_not_shadow_a_variable_of_the_user() {
     let mut command = ["--zq6-token", "Zq6", "{env:ZQ6_TOKEN}"].map(String::from);
     assert_eq!(externalize(&mut command, &mut BTreeMap::new()), ["ZQ6_TOKEN", "ZQ6_TOKEN_2"]);
-    assert!(resolve_references(&command[2]).expect_err("unset").contains("`ZQ6_TOKEN` is not set"));
+    let error = resolve_references(&command[2]).expect_err("unset");
+    assert!(error.to_string().contains("`ZQ6_TOKEN` is not set"));
 }

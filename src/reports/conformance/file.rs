@@ -60,12 +60,12 @@ impl ConformanceFile {
     }
 
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let results = parse_document(text)?;
-        let CoverageSection { coverage } = parse_document(text)?;
-        let ProfileSection { profile_results } = parse_document(text)?;
-        let StandingsSection { standings } = parse_document(text)?;
+        let results = parse_document(text).map_err(|e| e.to_string())?;
+        let CoverageSection { coverage } = parse_document(text).map_err(|e| e.to_string())?;
+        let ProfileSection { profile_results } = parse_document(text).map_err(|e| e.to_string())?;
+        let StandingsSection { standings } = parse_document(text).map_err(|e| e.to_string())?;
         let file = Self { results, coverage, profile_results, standings };
-        let keys: BTreeMap<String, IgnoredAny> = parse_document(text)?;
+        let keys: BTreeMap<String, IgnoredAny> = parse_document(text).map_err(|e| e.to_string())?;
         let known_fields = file.to_json();
         if let Some(key) = keys.keys().find(|key| known_fields.get(key.as_str()).is_none()) {
             return Err(format!("unknown field `{key}`"));
@@ -74,16 +74,22 @@ impl ConformanceFile {
     }
 
     pub(crate) fn to_yaml(&self) -> Result<String, String> {
-        let mut text = to_yaml(&self.results)?;
+        let mut text = to_yaml(&self.results).map_err(|e| e.to_string())?;
         if self.coverage.is_some() {
-            text.push_str(&to_yaml(&CoverageSection { coverage: self.coverage.clone() })?);
+            text.push_str(
+                &to_yaml(&CoverageSection { coverage: self.coverage.clone() })
+                    .map_err(|e| e.to_string())?,
+            );
         }
         if !self.profile_results.is_empty() {
             let section = ProfileSection { profile_results: self.profile_results.clone() };
-            text.push_str(&to_yaml(&section)?);
+            text.push_str(&to_yaml(&section).map_err(|e| e.to_string())?);
         }
         if self.standings.is_some() {
-            text.push_str(&to_yaml(&StandingsSection { standings: self.standings.clone() })?);
+            text.push_str(
+                &to_yaml(&StandingsSection { standings: self.standings.clone() })
+                    .map_err(|e| e.to_string())?,
+            );
         }
         Ok(text)
     }

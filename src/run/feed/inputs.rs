@@ -14,7 +14,7 @@ use crate::brokers::{UnitNames, input_topics};
 use crate::effects::topics;
 use crate::evidence::event::PlannedEvent;
 use crate::evidence::hashing::sha256_of;
-use crate::evidence::secrets::resolve_references;
+use crate::evidence::secrets::{UnsetVariable, resolve_references};
 use crate::names::event_id::ordinal_of;
 use crate::names::id_scope::IdScope;
 use crate::names::message_time::MessageTime;
@@ -35,8 +35,8 @@ pub(crate) enum InputError {
     Schema(#[from] SchemaError),
     #[error(transparent)]
     Registry(#[from] RegistryError),
-    #[error("{0}")]
-    Reference(String),
+    #[error(transparent)]
+    Reference(UnsetVariable),
     #[error("{0}")]
     Topics(String),
     #[error(

@@ -12,8 +12,20 @@ use crate::names::{EvidenceSource, ServerKind};
 use crate::plan::ServerKey;
 use crate::suite::pins::{ServerImage, is_pin};
 
+/// Why a placeholder in an image's command or variables cannot be filled in.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PlaceholderError {
+    #[error("unknown placeholder `{{{name}}}`; use {}", known.join(", "))]
+    Unknown { name: String, known: Vec<String> },
+    #[error(transparent)]
+    Unset(#[from] secrets::UnsetVariable),
+}
+
 /// Turns the container spec of the upstream image into that of `image`.
-pub(super) fn adapt(mut spec: ServerSpec, image: &ServerImage) -> Result<ServerSpec, String> {
+pub(super) fn adapt(
+    mut spec: ServerSpec,
+    image: &ServerImage,
+) -> Result<ServerSpec, PlaceholderError> {
     spec.local_image.clone_from(&image.image);
     spec.upstream_image.clone_from(&image.image);
     move_ports_and_data(&mut spec, image);
@@ -73,20 +85,20 @@ fn variable_name(name: &str, image: &ServerImage) -> String {
 }
 
 /// Substitutes `{name}` and `{env:NAME}`. `${name}` is left to the container's shell.
-fn expand(text: &str, variables: &[(String, String)]) -> Result<String, String> {
+fn expand(text: &str, variables: &[(String, String)]) -> Result<String, PlaceholderError> {
     let mut expanded = String::new();
     let mut copied_up_to = 0;
     for (offset, name) in ServerImage::placeholders(text) {
         let Some((_, value)) = variables.iter().find(|(key, _)| key.eq_ignore_ascii_case(name))
         else {
-            let known: Vec<_> = variables.iter().map(|(key, _)| key.to_lowercase()).collect();
-            return Err(format!("unknown placeholder `{{{name}}}`; use {}", known.join(", ")));
+            let known = variables.iter().map(|(key, _)| key.to_lowercase()).collect();
+            return Err(PlaceholderError::Unknown { name: name.to_owned(), known });
         };
         expanded.push_str(&text[copied_up_to..offset]);
         expanded.push_str(value);
         copied_up_to = offset + name.len() + 2;
     }
-    secrets::resolve_references(&(expanded + &text[copied_up_to..]))
+    Ok(secrets::resolve_references(&(expanded + &text[copied_up_to..]))?)
 }
 
 /// Runs the `version_probe` of the container's image, if it has one.
@@ -134,7 +146,8 @@ mod tests {
     fn only_placeholders_are_expanded() {
         let variables = [(String::from("CLUSTER_ID"), String::from("a"))];
         let expanded = expand("{cluster_id} ${cluster_id} {} {x: {cluster_id}}", &variables);
-        assert_eq!(expanded.as_deref(), Ok("a ${cluster_id} {} {x: a}"));
-        assert!(expand("{cluster}", &variables).is_err_and(|error| error.contains("cluster_id")));
+        assert_eq!(expanded.expect("known"), "a ${cluster_id} {} {x: a}");
+        let error = expand("{cluster}", &variables).expect_err("unknown");
+        assert!(error.to_string().contains("cluster_id"));
     }
 }

@@ -143,12 +143,20 @@ impl Globs {
     }
 }
 
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum GlobError {
+    #[error("longer than {MAX_GLOB_BYTES} characters")]
+    TooLong,
+    #[error("{}", .0.kind())]
+    Syntax(#[from] globset::Error),
+}
+
 /// Compiles a glob over scenario or cell ids. `*` also matches `/`, so `*` alone selects all ids.
-pub(crate) fn compile_glob(pattern: &str) -> Result<GlobMatcher, String> {
+pub(crate) fn compile_glob(pattern: &str) -> Result<GlobMatcher, GlobError> {
     if pattern.len() > MAX_GLOB_BYTES {
-        return Err(format!("longer than {MAX_GLOB_BYTES} characters"));
+        return Err(GlobError::TooLong);
     }
-    let glob = Glob::new(pattern).map_err(|error| error.kind().to_string())?;
+    let glob = Glob::new(pattern)?;
     Ok(glob.compile_matcher())
 }
 

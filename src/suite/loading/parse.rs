@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use serde::de::DeserializeOwned;
 use serde_saphyr::budget::BudgetBreach;
-use serde_saphyr::{Error, Location, Options};
+use serde_saphyr::{Error, Location, Options, SerializeError};
 
 use super::lookalikes;
 use super::recovery::Recovery;
@@ -45,6 +45,8 @@ fn options() -> Options {
             max_replay_stack_depth: 8,
         },
         strict_booleans: true,
+        // Templates and exported files quote their numbers, as in `events: "20"`.
+        coerce_quoted_scalars: true,
         // `Problem` renders the source line itself.
         with_snippet: false,
     }
@@ -55,33 +57,49 @@ pub(in crate::suite) fn from_yaml<T: DeserializeOwned>(text: &str) -> Result<T, 
     serde_saphyr::from_str_with_options(text, options()).map(|Erased(value)| value)
 }
 
+/// Why a YAML or JSON document cannot be read. Beside a line, the parser's message is redacted.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum DocumentError {
+    #[error("{}", plain_message(.0))]
+    WithoutLine(Box<Error>),
+    #[error("line {number}: {message}")]
+    InLine { number: u64, message: String },
+    #[error("line {number}, `{key}`: {message}")]
+    AtKey { number: u64, key: String, message: String },
+}
+
 /// Parses YAML or JSON. Unlike `serde_json`, it rejects duplicate keys.
-pub(crate) fn parse_document<T: DeserializeOwned>(text: &str) -> Result<T, String> {
-    from_yaml(text).map_err(|error| plain_message(&error))
+pub(crate) fn parse_document<T: DeserializeOwned>(text: &str) -> Result<T, DocumentError> {
+    from_yaml(text).map_err(|error| DocumentError::WithoutLine(Box::new(error)))
 }
 
 /// Like `parse_document`, but an error names its line and that line's key. The rest of the line is
 /// not shown, because it could hold a credential.
-pub(crate) fn parse_document_with_line<T: DeserializeOwned>(text: &str) -> Result<T, String> {
-    from_yaml(text).map_err(|error| {
-        let message = plain_message(&error);
-        let cause = root_cause(&error);
-        let is_missing = matches!(cause, Error::SerdeMissingField { .. });
-        let Some(location) = cause.location().filter(|_| !is_missing) else { return message };
-        let number = location.line();
-        let index = usize::try_from(number.saturating_sub(1)).unwrap_or(usize::MAX);
-        let preceding: String = text.split_inclusive('\n').take(index).collect();
-        let line = SourceLine::new(&preceding, text.lines().nth(index).unwrap_or_default());
-        let message = line.redact_message(&message);
-        match line.visible.trim_start().split_once(':') {
-            Some((key, _)) => format!("line {number}, `{key}`: {message}"),
-            None => format!("line {number}: {message}"),
-        }
-    })
+pub(crate) fn parse_document_with_line<T: DeserializeOwned>(
+    text: &str,
+) -> Result<T, DocumentError> {
+    from_yaml(text).map_err(|error| locate_error(error, text))
 }
 
-pub(crate) fn to_yaml<T: serde::Serialize>(value: &T) -> Result<String, String> {
-    serde_saphyr::to_string(value).map_err(|error| error.to_string())
+fn locate_error(error: Error, text: &str) -> DocumentError {
+    let cause = root_cause(&error);
+    let is_missing = matches!(cause, Error::SerdeMissingField { .. });
+    let Some(location) = cause.location().filter(|_| !is_missing) else {
+        return DocumentError::WithoutLine(Box::new(error));
+    };
+    let number = location.line();
+    let index = usize::try_from(number.saturating_sub(1)).unwrap_or(usize::MAX);
+    let preceding: String = text.split_inclusive('\n').take(index).collect();
+    let line = SourceLine::new(&preceding, text.lines().nth(index).unwrap_or_default());
+    let message = line.redact_message(&plain_message(&error));
+    match line.visible.trim_start().split_once(':') {
+        Some((key, _)) => DocumentError::AtKey { number, key: key.to_owned(), message },
+        None => DocumentError::InLine { number, message },
+    }
+}
+
+pub(crate) fn to_yaml<T: serde::Serialize>(value: &T) -> Result<String, SerializeError> {
+    serde_saphyr::to_string(value)
 }
 
 /// Deserialises a source. After an error, it removes the invalid entry and parses again, so that

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use super::mismatch::{MAX_DEPTH, Mismatch};
+use crate::suite::parse::DocumentError;
 use crate::user_file::ReadProblem;
 
 const FOLDER_ADVICE: &str = "pass its folder as a further message schema";
@@ -42,9 +43,8 @@ pub(crate) enum LoadError {
     SecondSchema,
     #[error("cannot read it: {0}")]
     Unreadable(#[from] ReadProblem),
-    /// From the YAML parser.
-    #[error("{0}")]
-    Syntax(String),
+    #[error(transparent)]
+    Syntax(DocumentError),
     #[error("{0}: {1}")]
     InFile(PathBuf, Box<LoadError>),
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Route;
 use crate::effects::http::client::{InvalidRequest, Request, Response};
-use crate::evidence::secrets::redact_log;
+use crate::evidence::secrets::{UnsetVariable, redact_log};
 use crate::names::Cause;
 use crate::run::context::{UnitContext, abort};
 use crate::run::supervisor::error_output;
@@ -25,8 +25,8 @@ pub(super) enum ApiError {
     Rejected { worker: String, request: String, response: String },
     #[error("no earlier set-up request has a JSON response with the field in `{{setup:{0}}}`")]
     UnknownField(String),
-    #[error("{0}")]
-    UnsetVariable(String),
+    #[error(transparent)]
+    UnsetVariable(UnsetVariable),
     #[error("a request is invalid once its placeholders are filled: {0}")]
     Invalid(#[from] InvalidRequest),
     #[error("the unit has ended")]
