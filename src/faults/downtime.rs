@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use super::injection::Injection;
-use super::target::ServerControl;
+use super::target::{ProbeError, ServerControl};
 use crate::env::EnvError;
 use crate::evidence::event::{ContainerState, FaultStage};
 use crate::spec::restart::ShutdownMode;
@@ -15,7 +15,7 @@ use crate::wait::{self, PollOutcome};
 pub(crate) const READY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The response to a probe during an outage. A confirmed outage has none.
-type ProbeResponse = Result<String, String>;
+type ProbeResponse = Result<String, ProbeError>;
 
 /// Records the evidence of one injection.
 pub(crate) trait StageLog: Copy {
@@ -56,7 +56,7 @@ impl<'a, Log: StageLog> Outage<'a, Log> {
         let response = tokio::select! {
             biased;
             response = self.server.ask() => response,
-            () = &mut downtime => return Err(String::from("no response")),
+            () = &mut downtime => return Err(ProbeError::NoResponse),
         };
         downtime.await;
         response
@@ -81,7 +81,7 @@ impl<'a, Log: StageLog> Outage<'a, Log> {
             now,
             down_ms: wait::millis(self.since.elapsed()),
             answered: response.is_ok(),
-            probe_result: response.unwrap_or_else(|reason| reason),
+            probe_result: response.unwrap_or_else(|error| error.to_string()),
         });
     }
 }

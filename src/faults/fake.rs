@@ -9,7 +9,8 @@ use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use super::target::{
-    Outcome, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers, Target,
+    Outcome, ProbeError, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers,
+    Target,
 };
 use crate::brokers::{Attestation, Broker, UnitNames};
 use crate::env::{EnvError, LockWait, TrafficCounters};
@@ -417,9 +418,9 @@ impl ServerControl for FakeUnit {
         Ok(Attestation { version: String::from("1"), grade, artifact: None, plausibility: None })
     }
 
-    async fn ask(&self) -> Result<String, String> {
+    async fn ask(&self) -> Result<String, ProbeError> {
         self.log_call("ask");
-        Err(String::from("refused"))
+        Err(EnvError::new("database", "refused").into())
     }
 
     async fn ready(&self, _timeout: Duration) -> Result<(), EnvError> {

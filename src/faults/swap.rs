@@ -6,7 +6,7 @@ use tokio::sync::Notify;
 use super::Injector;
 use super::downtime::{self, Outage, READY_TIMEOUT, record_version};
 use super::injection::Injection;
-use super::target::{ServerControl, SwapStep, Target};
+use super::target::{ProbeError, ServerControl, SwapStep, Target};
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
 use crate::names::pulsar_node::PulsarNode;
@@ -121,7 +121,7 @@ impl SwapSpec {
                     now: server.state().await?,
                     error: error.detail.clone(),
                 });
-                outage.end_as(path.version(self.to.other()), Err(String::new())).await?;
+                outage.end_as(path.version(self.to.other()), Err(ProbeError::NotSent)).await?;
                 ready = server.ready(READY_TIMEOUT).await;
                 if ready.is_ok() && dump.is_some() {
                     // The old files are intact, so workers only need to be let in again.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use tokio::sync::Notify;
 
-use crate::brokers::{Attestation, Broker, UnitNames};
+use crate::brokers::{Attestation, Broker, BrokerError, UnitNames};
 use crate::env::{EnvError, LockWait, TrafficCounters};
 use crate::evidence::Recorder;
 use crate::evidence::event::{
@@ -199,6 +199,20 @@ pub(crate) struct SwapStep<'a> {
     pub stopped: &'a Notify,
 }
 
+/// Why a probe of a server has no response.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ProbeError {
+    #[error(transparent)]
+    Broker(#[from] BrokerError),
+    #[error(transparent)]
+    Database(#[from] EnvError),
+    #[error("no response")]
+    NoResponse,
+    /// A server that exited while it started is not probed, so there is nothing to record.
+    #[error("")]
+    NotSent,
+}
+
 /// Controls one server's container, and probes it without going through the proxy.
 #[async_trait]
 pub(crate) trait ServerControl: Send + Sync {
@@ -217,8 +231,8 @@ pub(crate) trait ServerControl: Send + Sync {
     async fn take_in(&self, data: &str) -> Result<(), EnvError>;
     /// The version that the server reports.
     async fn attested(&self) -> Result<Attestation, EnvError>;
-    /// Sends one small request. An error explains why there was no response.
-    async fn ask(&self) -> Result<String, String>;
+    /// Sends one small request.
+    async fn ask(&self) -> Result<String, ProbeError>;
     /// Waits until the readiness probe succeeds.
     async fn ready(&self, timeout: Duration) -> Result<(), EnvError>;
 }

@@ -57,8 +57,8 @@ impl ExternalControl<'_> {
     pub(super) async fn ready(&self, timeout: Duration) -> Result<(), EnvError> {
         let poll = || async {
             // The checks create topics, which a server that is half started may leave behind.
-            if let Err(reason) = self.node.ask().await {
-                return PollOutcome::NotYet(reason);
+            if let Err(error) = self.node.ask().await {
+                return PollOutcome::NotYet(error.to_string());
             }
             match self.session.observer().await {
                 Ok(_) => PollOutcome::Done(()),

@@ -23,6 +23,7 @@ use crate::env::health::{cpu_count, load_1m};
 use crate::env::settings::DEFAULT_BOOT_DEADLINE;
 use crate::evidence::Recorder;
 use crate::evidence::event::Event;
+use crate::faults::target::ProbeError;
 use crate::names::pulsar_node::{NodeRole, PulsarNode};
 use crate::names::{BrokerKind, EvidenceSource};
 use crate::plan::ServerKey;
@@ -89,10 +90,10 @@ impl ObserverClient {
     }
 
     /// A real request is the only proof of readiness. An open port or a log line is not.
-    async fn probe_ready(&self) -> Result<(), String> {
+    async fn probe_ready(&self) -> Result<(), ProbeError> {
         match self {
-            Self::Broker(broker) => broker.probe_ready().await.map_err(|e| e.to_string()),
-            Self::Database(database) => database.probe_ready().await.map_err(|e| e.to_string()),
+            Self::Broker(broker) => Ok(broker.probe_ready().await?),
+            Self::Database(database) => Ok(database.probe_ready().await?),
         }
     }
 }
@@ -356,7 +357,7 @@ impl Node {
             }
             match self.probe_ready().await {
                 Ok(()) => PollOutcome::Done(Ok(())),
-                Err(reason) => PollOutcome::NotYet(reason),
+                Err(error) => PollOutcome::NotYet(error.to_string()),
             }
         })
         .await;
@@ -374,9 +375,9 @@ impl Node {
         Err(EnvError::new(context, format!("{reason}; last log lines: {tail}")))
     }
 
-    async fn probe_ready(&self) -> Result<(), String> {
+    async fn probe_ready(&self) -> Result<(), ProbeError> {
         match self.pulsar_cluster() {
-            Some((cluster, node)) => cluster.probe_ready(node).await.map_err(|e| e.to_string()),
+            Some((cluster, node)) => Ok(cluster.probe_ready(node).await?),
             None => self.port.probe_ready().await,
         }
     }

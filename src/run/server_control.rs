@@ -12,7 +12,7 @@ use crate::effects::postgres::dump;
 use crate::env::EnvError;
 use crate::env::settings::BOOT_DEADLINE;
 use crate::evidence::event::ContainerState;
-use crate::faults::target::ServerControl;
+use crate::faults::target::{ProbeError, ServerControl};
 use crate::spec::restart::ShutdownMode;
 
 #[async_trait]
@@ -81,15 +81,13 @@ impl ServerControl for Node {
         Ok(Attestation { artifact: self.append_image_digest(attested.artifact), ..attested })
     }
 
-    async fn ask(&self) -> Result<String, String> {
+    async fn ask(&self) -> Result<String, ProbeError> {
         if let Some((cluster, node)) = self.pulsar_cluster() {
-            return cluster.ask(node).await.map_err(|e| e.to_string());
+            return Ok(cluster.ask(node).await?);
         }
         match &self.port {
-            ObserverClient::Broker(broker) => broker.ask().await.map_err(|e| e.to_string()),
-            ObserverClient::Database(database) => {
-                database.version().await.map_err(|e| e.to_string())
-            }
+            ObserverClient::Broker(broker) => Ok(broker.ask().await?),
+            ObserverClient::Database(database) => Ok(database.version().await?),
         }
     }
 

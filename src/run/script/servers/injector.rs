@@ -8,7 +8,7 @@ use crate::brokers::kafka::leadership::{Leadership, Topics};
 use crate::env::EnvError;
 use crate::evidence::event::{Event, FaultStage, FaultStep};
 use crate::faults::downtime::{Outage, READY_TIMEOUT, StageLog, record_version};
-use crate::faults::target::ServerControl;
+use crate::faults::target::{ProbeError, ServerControl};
 use crate::plan::server_steps::ServerWideStep;
 use crate::run::servers::Server;
 use crate::spec::restart::ShutdownMode;
@@ -136,7 +136,7 @@ impl<'a> CohortInjector<'a> {
     async fn start(&mut self, new_pin: Option<&str>) -> Result<(), EnvError> {
         let Some((index, outage)) = self.outage.take() else { return Ok(()) };
         let node = &self.server.nodes[index];
-        let response = Err(String::from("no response"));
+        let response = Err(ProbeError::NoResponse);
         match new_pin {
             Some(pin) => outage.end_as(pin, response).await?,
             None => outage.end(response).await?,

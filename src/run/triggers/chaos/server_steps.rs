@@ -17,10 +17,17 @@ use crate::run::context::UnitContext;
 use crate::run::node::Node;
 use crate::spec::admin::AdminAction;
 use crate::spec::chaos::StepKind;
-use crate::wait::{self, PollOutcome};
+use crate::wait::{self, PollOutcome, WaitError};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const CLIENT_ACCESS_TIMEOUT: Duration = Duration::from_secs(15);
+
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "clients cannot reach the isolated broker, so the container engine may not move published \
+     ports between networks: {0}"
+)]
+struct UnreachableBroker(WaitError);
 
 impl ActiveStep {
     pub(crate) async fn restart_database(&self) -> Healing {
@@ -130,6 +137,7 @@ impl ActiveStep {
             Ok(proof) => self.check_client_access(&nodes[index]).await.map(|()| proof),
             Err(error) => return self.record_not_injected(&error.to_string()),
         };
+        let isolation = isolation.map_err(|error| error.to_string());
         self.injection().record_action(&format!("isolate node {}", index + 1), isolation);
         self.release_frame();
         self.stay_active().await;
@@ -141,15 +149,12 @@ impl ActiveStep {
 
     /// Docker only logs a failure to move published ports to another network. A broker that clients
     /// cannot reach is down for them, which is a different fault.
-    async fn check_client_access(&self, node: &Node) -> Result<(), String> {
+    async fn check_client_access(&self, node: &Node) -> Result<(), UnreachableBroker> {
         let address = format!("127.0.0.1:{}", node.link.port());
         let topic = &self.context.names.source;
-        leader::wait_for_response(&address, topic, CLIENT_ACCESS_TIMEOUT).await.map_err(|error| {
-            format!(
-                "clients cannot reach the isolated broker, so the container engine may not move \
-                 published ports between networks: {error}"
-            )
-        })
+        leader::wait_for_response(&address, topic, CLIENT_ACCESS_TIMEOUT)
+            .await
+            .map_err(UnreachableBroker)
     }
 
     pub(crate) async fn unload(&self) -> Healing {
