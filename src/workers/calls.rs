@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::protocol::{BrokerAddress, WorkItem};
+use super::protocol::{BrokerAddress, LineError, WorkItem};
 use crate::evidence::event::script::{AssignmentChange, Delivery};
 use crate::names::{CallOutcome, Position, Properties};
 use crate::spec::script::Action;
@@ -141,12 +141,11 @@ pub(crate) enum Reply {
 }
 
 /// `None` unless the line has the type of a reply.
-pub(super) fn parse_reply(line: &str) -> Option<Result<Reply, String>> {
+pub(super) fn parse_reply(line: &str) -> Option<Result<Reply, LineError>> {
     const TYPES: [&str; 5] = ["returned", "sent", "delivered", "rebalanced", "pong"];
     let message: Value = serde_json::from_str(line).ok()?;
     let reply_type = TYPES.into_iter().find(|name| message["type"] == *name)?;
-    let invalid = |error| format!("invalid `{reply_type}`: {error} (see docs/call-protocol.md)");
-    Some(serde_json::from_value(message).map_err(invalid))
+    Some(serde_json::from_value(message).map_err(|error| LineError::Reply { reply_type, error }))
 }
 
 #[cfg(test)]
@@ -180,6 +179,6 @@ mod tests {
             "position":"orders/0@6","partition":0,"fingerprint":"f9""#;
         assert!(matches!(parse_reply(&format!("{{{fields}}}")), Some(Ok(Reply::Delivered(_)))));
         let rejected = parse_reply(&format!(r#"{{{fields},"colour":1}}"#));
-        assert!(matches!(rejected, Some(Err(error)) if error.contains("colour")));
+        assert!(matches!(rejected, Some(Err(error)) if error.to_string().contains("colour")));
     }
 }

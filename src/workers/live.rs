@@ -23,7 +23,7 @@ use self::credit::CreditPool;
 use self::log_file::LogFile;
 use self::log_times::LogTimes;
 use super::calls::{Reply, parse_reply};
-use super::protocol::{FromWorker, LINE_BYTES_MAX, ToWorker, parse_message};
+use super::protocol::{FromWorker, LINE_BYTES_MAX, LineError, ToWorker, parse_message};
 use crate::env::{EnvError, health};
 use crate::evidence::event::trace::Stream;
 use crate::evidence::event::{Exit, Process};
@@ -48,7 +48,7 @@ const MESSAGES_PER_CREDIT: u64 = 2048;
 pub(crate) enum WorkerMessage {
     Message(Process, FromWorker),
     /// The worker wrote an invalid line, with the error. Its further output is discarded.
-    Garbage(Process, String),
+    Garbage(Process, LineError),
     /// The worker exceeded this limit on messages. Its further output is discarded.
     TooMuch(Process, u64),
     /// The process exited and was reaped. This comes after all of its messages.
@@ -370,11 +370,11 @@ fn parse_line(
     line: &[u8],
     process: &Process,
     follows_reply: bool,
-) -> Result<WorkerMessage, String> {
+) -> Result<WorkerMessage, LineError> {
     if line.len() > LINE_BYTES_MAX {
-        return Err(format!("stdout line is longer than {LINE_BYTES_MAX} bytes"));
+        return Err(LineError::TooLong);
     }
-    let text = std::str::from_utf8(line).map_err(|e| format!("stdout line is not UTF-8: {e}"))?;
+    let text = std::str::from_utf8(line)?;
     if follows_reply && let Some(reply) = parse_reply(text) {
         return Ok(WorkerMessage::Reply(process.clone(), reply?));
     }

@@ -303,14 +303,27 @@ pub(crate) struct LoadedClient {
     pub(crate) native: Option<String>,
 }
 
+/// Why a line of a worker's stdout is no message.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LineError {
+    #[error("stdout line is longer than {LINE_BYTES_MAX} bytes")]
+    TooLong,
+    #[error("stdout line is not UTF-8: {0}")]
+    Encoding(#[from] std::str::Utf8Error),
+    #[error(
+        "stdout line is not a valid protocol {PROTOCOL_VERSION} message: {error}; the line: \
+         {excerpt}; write log output to stderr (see docs/worker-protocol.md)"
+    )]
+    Message { error: serde_json::Error, excerpt: String },
+    #[error("invalid `{reply_type}`: {error} (see docs/call-protocol.md)")]
+    Reply { reply_type: &'static str, error: serde_json::Error },
+}
+
 /// Parses one line of a worker's stdout.
-pub(crate) fn parse_message(line: &str) -> Result<FromWorker, String> {
+pub(crate) fn parse_message(line: &str) -> Result<FromWorker, LineError> {
     serde_json::from_str(line).map(without_unknown_offset).map_err(|error| {
-        let excerpt: String = line.chars().take(200).flat_map(char::escape_default).collect();
-        format!(
-            "stdout line is not a valid protocol {PROTOCOL_VERSION} message: {error}; the line: \
-             {excerpt}; write log output to stderr (see docs/worker-protocol.md)"
-        )
+        let excerpt = line.chars().take(200).flat_map(char::escape_default).collect();
+        LineError::Message { error, excerpt }
     })
 }
 
@@ -368,8 +381,8 @@ mod tests {
 
     #[test]
     fn an_invalid_line_is_escaped_and_truncated_in_the_error() {
-        let error =
-            parse_message(&format!("\u{7}hello{}", "x".repeat(100_000))).expect_err("garbage");
+        let line = format!("\u{7}hello{}", "x".repeat(100_000));
+        let error = parse_message(&line).expect_err("garbage").to_string();
         assert!(error.contains("\\u{7}hello") && error.len() < 1000, "{error}");
         assert!(error.contains("stderr"));
     }

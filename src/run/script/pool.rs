@@ -160,7 +160,7 @@ impl WorkerProcess {
                 FromWorker::Hello { protocol, clients, capabilities, .. },
             ))) => return Ok(Hello { protocol, clients, capabilities }),
             Ok(Some(WorkerMessage::Ended(_, exit))) => format!("exited with {exit}"),
-            Ok(Some(WorkerMessage::Garbage(_, error))) => error,
+            Ok(Some(WorkerMessage::Garbage(_, error))) => error.to_string(),
             Ok(_) => String::from("sent a message before `hello`"),
             Err(_) => format!("sent no `hello` in {} s", HELLO_TIMEOUT.as_secs()),
         };
@@ -221,7 +221,7 @@ impl CallWorker {
                 Some(WorkerMessage::Credit(_)) => continue,
                 Some(WorkerMessage::Reply(_, reply)) => WorkerOutput::Reply(reply),
                 Some(WorkerMessage::Ended(_, exit)) => WorkerOutput::Exit(exit),
-                Some(WorkerMessage::Garbage(_, error)) => WorkerOutput::Invalid(error),
+                Some(WorkerMessage::Garbage(_, error)) => WorkerOutput::Invalid(error.to_string()),
                 Some(WorkerMessage::Message(_, FromWorker::Bye { error: Some(error), .. })) => {
                     WorkerOutput::Invalid(format!("reported a fatal error: {error}"))
                 }

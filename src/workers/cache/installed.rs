@@ -1,7 +1,7 @@
 //! Finds the Rust reference worker that is installed with the runner, so that it needs no build.
 
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{ExitStatus, Stdio};
 
 use crate::env::EnvError;
 use crate::env::checkout::embedded;
@@ -14,6 +14,19 @@ const SOURCES: &str = "fixtures/workers/rust";
 /// The client versions in the package's `Cargo.lock`.
 const CLIENTS: [(&str, &str); 2] =
     [("pulsar", env!("LOCKED_PULSAR")), ("rdkafka", env!("LOCKED_RDKAFKA"))];
+
+/// Why the executable next to the runner cannot be used.
+#[derive(Debug, thiserror::Error)]
+enum BuildIdError {
+    #[error(transparent)]
+    CannotRun(#[from] std::io::Error),
+    #[error("`--build-id` failed with {status}: {stderr}")]
+    Failed { status: ExitStatus, stderr: String },
+    #[error("it belongs to a different build of ackproof")]
+    OtherBuild,
+    #[error("its sources have changed, so run `cargo build`")]
+    Outdated,
+}
 
 /// The installed executable, if it was built from this worker's sources and client versions.
 /// Fails if the worker matches, but the executable is missing or comes from another build.
@@ -58,20 +71,20 @@ fn source_hash(manifest: &WorkerManifest, folder: &Path) -> Option<String> {
 }
 
 /// `cargo run` and partial upgrades replace the runner but leave an older worker next to it.
-async fn check_build_id(executable: &Path) -> Result<(), String> {
+async fn check_build_id(executable: &Path) -> Result<(), BuildIdError> {
     let mut command = tokio::process::Command::new(executable);
     command.arg("--build-id").stdin(Stdio::null());
     let tag = tool::process_tag("probe/installed-worker");
-    let output = tool::output(tag, command).await.map_err(|e| e.to_string())?;
+    let output = tool::output(tag, command).await?;
     if !output.status.success() {
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        return Err(format!("`--build-id` failed with {}: {}", output.status, stderr.trim()));
+        let stderr = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+        return Err(BuildIdError::Failed { status: output.status, stderr });
     }
     if String::from_utf8_lossy(&output.stdout).trim() != env!("WORKER_BUILD_ID") {
-        return Err(String::from("it belongs to a different build of ackproof"));
+        return Err(BuildIdError::OtherBuild);
     }
     if is_older_than_sources(executable) {
-        return Err(String::from("its sources have changed, so run `cargo build`"));
+        return Err(BuildIdError::Outdated);
     }
     Ok(())
 }

@@ -150,7 +150,7 @@ pub(crate) async fn run_probe(
 ) -> Result<ProbeResult, EnvError> {
     let mut worker = ProbedWorker::start(spawner, program.clone(), tag).await?;
     let violation = match worker.first_message().await {
-        Err(error) => Some(error),
+        Err(error) => Some(error.to_string()),
         Ok(first) => match hello_violation(&first, manifest) {
             Some(violation) => Some(violation),
             None => violation_after_hello(&mut worker, probe, broker).await,
@@ -176,7 +176,7 @@ async fn violation_after_hello(
         _ => EXIT_INVALID_REQUEST,
     };
     match worker.wait_for_exit().await {
-        Err(error) => Some(error),
+        Err(error) => Some(error.to_string()),
         Ok(termination) => exit_violation(&termination, expected_code, probe),
     }
 }

@@ -11,7 +11,7 @@ use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};
 use crate::process::spawner::{ProcessSpec, Spawner};
 use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
-use crate::workers::protocol::FromWorker;
+use crate::workers::protocol::{FromWorker, LineError};
 
 /// Long enough to start a virtual machine or an interpreter on a busy host.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(30);
@@ -34,6 +34,28 @@ pub(super) struct Termination {
     pub(super) bye: Option<String>,
     /// The last lines of its stderr.
     pub(super) log: String,
+}
+
+/// Why a wait for a probed worker has failed. `log` has the last lines of its stderr.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum WorkerWaitError {
+    #[error(transparent)]
+    InvalidLine(#[from] LineError),
+    #[error("the worker ended with {exit} before `hello`{}", stderr_clause(log))]
+    EndedBeforeHello { exit: Exit, log: String },
+    #[error("the worker replied, but got no call")]
+    UnexpectedReply,
+    #[error("no message was received from the worker")]
+    NoMessage,
+    #[error(
+        "the worker did not send `hello` within {} s; write and flush it before reading any input",
+        HELLO_TIMEOUT.as_secs()
+    )]
+    NoHello,
+    #[error("the worker's exit status is unknown")]
+    UnknownExit,
+    #[error("the worker was still running after {} s{}", EXIT_TIMEOUT.as_secs(), stderr_clause(log))]
+    StillRunning { log: String },
 }
 
 /// A clause with the end of stderr, to append to an error message.
@@ -62,49 +84,40 @@ impl ProbedWorker {
     }
 
     /// Waits for the message that the worker sends before it has read anything.
-    pub(super) async fn first_message(&mut self) -> Result<FromWorker, String> {
+    pub(super) async fn first_message(&mut self) -> Result<FromWorker, WorkerWaitError> {
         match timeout(HELLO_TIMEOUT, self.messages.recv()).await {
             Ok(Some(WorkerMessage::Message(_, message))) => Ok(message),
-            Ok(Some(WorkerMessage::Garbage(_, error))) => Err(error),
+            Ok(Some(WorkerMessage::Garbage(_, error))) => Err(error.into()),
             Ok(Some(WorkerMessage::Ended(_, exit))) => {
-                let stderr = stderr_clause(&self.live.log_tail());
-                Err(format!("the worker ended with {exit} before `hello`{stderr}"))
+                Err(WorkerWaitError::EndedBeforeHello { exit, log: self.live.log_tail() })
             }
-            Ok(Some(WorkerMessage::Reply(..))) => Err("the worker replied, but got no call".into()),
+            Ok(Some(WorkerMessage::Reply(..))) => Err(WorkerWaitError::UnexpectedReply),
             Ok(Some(WorkerMessage::TooMuch(..) | WorkerMessage::Credit(_)) | None) => {
-                Err("no message was received from the worker".into())
+                Err(WorkerWaitError::NoMessage)
             }
-            Err(_) => Err(format!(
-                "the worker did not send `hello` within {} s; write and flush it before reading \
-                 any input",
-                HELLO_TIMEOUT.as_secs()
-            )),
+            Err(_) => Err(WorkerWaitError::NoHello),
         }
     }
 
-    pub(super) async fn wait_for_exit(&mut self) -> Result<Termination, String> {
+    pub(super) async fn wait_for_exit(&mut self) -> Result<Termination, WorkerWaitError> {
         let mut bye = None;
         let exited = async {
             while let Some(message) = self.messages.recv().await {
                 match message {
                     WorkerMessage::Ended(_, exit) => return Ok(exit),
                     WorkerMessage::Message(_, FromWorker::Bye { reason, .. }) => bye = Some(reason),
-                    WorkerMessage::Garbage(_, error) => return Err(error),
+                    WorkerMessage::Garbage(_, error) => return Err(error.into()),
                     WorkerMessage::Message(..)
                     | WorkerMessage::Reply(..)
                     | WorkerMessage::TooMuch(..)
                     | WorkerMessage::Credit(_) => {}
                 }
             }
-            Err("the worker's exit status is unknown".into())
+            Err(WorkerWaitError::UnknownExit)
         };
         let exit = match timeout(EXIT_TIMEOUT, exited).await {
             Ok(exit) => exit?,
-            Err(_) => {
-                let stderr = stderr_clause(&self.live.log_tail());
-                let seconds = EXIT_TIMEOUT.as_secs();
-                return Err(format!("the worker was still running after {seconds} s{stderr}"));
-            }
+            Err(_) => return Err(WorkerWaitError::StillRunning { log: self.live.log_tail() }),
         };
         Ok(Termination { exit, bye, log: self.live.log_tail() })
     }

@@ -23,7 +23,9 @@ pub(crate) async fn dispatch(
     while let Some(message) = messages.recv().await {
         match message {
             WorkerMessage::Message(process, message) => on_message(&context, process, message),
-            WorkerMessage::Garbage(process, error) => on_invalid_line(&context, process, error),
+            WorkerMessage::Garbage(process, error) => {
+                on_invalid_line(&context, process, error.to_string())
+            }
             WorkerMessage::TooMuch(process, limit) => on_message_limit(&context, process, limit),
             WorkerMessage::Credit(credit) => drop(credit),
             WorkerMessage::Reply(process, _) => {
