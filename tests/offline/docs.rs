@@ -42,8 +42,15 @@ fn page(path: &str) -> &'static Page {
     PAGES.iter().find(|page| page.path == path).unwrap()
 }
 
-/// Returns the binary's standard output, or all of its output as the error if it fails.
-fn run_ackproof(directory: &Path, arguments: &[&str]) -> Result<String, String> {
+#[derive(Debug, thiserror::Error)]
+#[error("{stdout}{stderr}")]
+struct CommandFailed {
+    stdout: String,
+    stderr: String,
+}
+
+/// Returns the binary's standard output.
+fn run_ackproof(directory: &Path, arguments: &[&str]) -> Result<String, CommandFailed> {
     let output = Command::new(env!("CARGO_BIN_EXE_ackproof"))
         .current_dir(directory)
         .args(arguments)
@@ -56,7 +63,7 @@ fn run_ackproof(directory: &Path, arguments: &[&str]) -> Result<String, String> 
     if output.status.success() {
         Ok(stdout)
     } else {
-        Err(format!("{stdout}{}", String::from_utf8_lossy(&output.stderr)))
+        Err(CommandFailed { stdout, stderr: String::from_utf8_lossy(&output.stderr).into_owned() })
     }
 }
 

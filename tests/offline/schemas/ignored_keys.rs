@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use ackproof::internals::{CAPABILITIES, FileKind, WorkerManifest, load_manifest, schema};
-use ackproof::{Request, build_plan, load};
+use ackproof::{Problem, Request, build_plan, load};
 use serde_json::{Value, json};
 
 use super::{EXAMPLE_SUITE, read_yaml, with_value};
@@ -50,17 +50,12 @@ fn request() -> Request {
 }
 
 /// The plan of a suite file as JSON, or its validation errors.
-fn plan_json(file: &Value) -> Result<String, String> {
+fn plan_json(file: &Value) -> Result<String, Vec<Problem>> {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("suite.yaml");
     std::fs::write(&path, format!("{file:#}")).unwrap();
     let loaded = load(&[path.as_path(), Path::new(PINS)]);
-    let mut plan = build_plan(&loaded, &request()).map_err(|problems| {
-        problems
-            .iter()
-            .map(|problem| format!("{}: {}\n", problem.rule, problem.message))
-            .collect::<String>()
-    })?;
+    let mut plan = build_plan(&loaded, &request())?;
     // The hash changes with any edit, so it would hide an ignored key.
     plan.suite_hash = String::new();
     Ok(serde_json::to_string(&plan).unwrap())
