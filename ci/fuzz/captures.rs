@@ -8,9 +8,7 @@ pub(crate) type Chunk = (Direction, Vec<u8>);
 
 pub(crate) fn parse_chunk(line: &str) -> Chunk {
     let direction = if line.starts_with('>') { Direction::ToServer } else { Direction::ToWorker };
-    let hex_pairs = line.as_bytes()[1..].chunks(2);
-    let parse_hex = |pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap_or("0"), 16);
-    (direction, hex_pairs.map(|pair| parse_hex(pair).unwrap_or(0)).collect())
+    (direction, hex::decode(&line[1..]).expect("a capture is hexadecimal"))
 }
 
 /// Swaps, duplicates, deletes or splits chunks, or changes single bytes.

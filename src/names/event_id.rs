@@ -36,7 +36,7 @@ pub(crate) fn decode_event_id(value: &[u8]) -> Option<String> {
             integer_ordinal(u32::from_be_bytes([a, b, c, d]))
         }
         _ if value.len() == 16 => {
-            let digits: String = value.iter().map(|byte| format!("{byte:02x}")).collect();
+            let digits = hex::encode(value);
             digits.strip_prefix(&UUID_PREFIX[..8])?[12..].parse().ok()
         }
         _ => {
@@ -70,9 +70,7 @@ mod tests {
             let number: i32 = integer.parse().expect("it fits an integer");
             assert_eq!(decode_event_id(&number.to_be_bytes()), id);
             assert_eq!(decode_event_id(&i64::from(number).to_be_bytes()), id);
-            let digits = uuid.replace('-', "");
-            let byte = |at: usize| u8::from_str_radix(&digits[at..at + 2], 16).expect("a byte");
-            let bytes: Vec<u8> = (0..32).step_by(2).map(byte).collect();
+            let bytes = hex::decode(uuid.replace('-', "")).expect("hexadecimal");
             assert_eq!(decode_event_id(&bytes), id);
         }
     }

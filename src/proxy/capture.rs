@@ -1,9 +1,9 @@
 //! Captures a connection's traffic in a text file, if `ACKPROOF_WIRE` names a directory.
 //! Each read is one line of hexadecimal, prefixed with `>` (to the server) or `<` (to the worker).
 
-use std::fmt::{Display, Write as _};
+use std::fmt::Display;
 use std::fs::File;
-use std::io::Write as _;
+use std::io::Write;
 use std::path::PathBuf;
 
 use parking_lot::Mutex;
@@ -40,11 +40,8 @@ impl TrafficCapture {
         if bytes.is_empty() {
             return;
         }
-        let mut line = String::from(if direction == Direction::ToServer { ">" } else { "<" });
-        for byte in bytes {
-            let _ = write!(line, "{byte:02x}");
-        }
-        line.push('\n');
+        let arrow = if direction == Direction::ToServer { '>' } else { '<' };
+        let line = format!("{arrow}{}\n", hex::encode(bytes));
         let mut file = self.0.lock();
         if let Err(error) = file.write_all(line.as_bytes()) {
             tracing::warn!(%error, "cannot write part of a traffic capture");

@@ -113,7 +113,7 @@ fn hash_texts<'a>(files: impl Iterator<Item = [&'a String; 2]>) -> String {
         hash.update((part.len() as u64).to_le_bytes());
         hash.update(part.as_bytes());
     }
-    hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(hash.finalize())
 }
 
 /// A scenario's full id: `property/scenario`.

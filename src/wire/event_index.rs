@@ -93,7 +93,7 @@ impl EventIndex {
     /// Falls back to the topic id, in hexadecimal.
     pub(super) fn topic_name(&self, id: [u8; 16]) -> String {
         let name = self.topic_names.get(&id).cloned();
-        name.unwrap_or_else(|| format!("{:032x}", u128::from_be_bytes(id)))
+        name.unwrap_or_else(|| hex::encode(id))
     }
 
     pub(super) fn insert_record(&mut self, partition: &TopicPartition, offset: i64, event: String) {

@@ -29,7 +29,7 @@ pub(crate) fn hash_paths(paths: &[PathBuf], base: &Path) -> io::Result<String> {
         add(name.as_bytes());
         add(&read_regular_file(&file)?);
     }
-    Ok(hasher.finalize().iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(hex::encode(hasher.finalize()))
 }
 
 /// Rejects other files, because reading a pipe would block. Errors include the path.

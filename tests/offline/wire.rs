@@ -49,9 +49,7 @@ fn read_captures() -> Vec<(PathBuf, ServerKind, Vec<Chunk>)> {
 /// A line is `>` (to the server) or `<` (to the worker), followed by hexadecimal bytes.
 fn parse_chunk(line: &str) -> Chunk {
     let direction = if line.starts_with('>') { Direction::ToServer } else { Direction::ToWorker };
-    let digit_pairs = line.as_bytes()[1..].chunks(2);
-    let parse_byte = |pair| u8::from_str_radix(std::str::from_utf8(pair).expect("text"), 16);
-    (direction, digit_pairs.map(|pair| parse_byte(pair).expect("hexadecimal")).collect())
+    (direction, hex::decode(&line[1..]).expect("hexadecimal"))
 }
 
 /// A parser that holds back frames of every kind.

@@ -39,9 +39,8 @@ fn load_files(files: &[(&str, &str)], entries: &[&str]) -> Result<Arc<MessageSch
     Ok(Arc::clone(TopicSchemas::load(&entries, &[])?.of_input(None).expect("a schema")))
 }
 
-fn from_hex(hex: &str) -> Vec<u8> {
-    let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).expect("a byte");
-    (0..hex.len()).step_by(2).map(byte).collect()
+fn from_hex(digits: &str) -> Vec<u8> {
+    hex::decode(digits).expect("hexadecimal")
 }
 
 #[test]

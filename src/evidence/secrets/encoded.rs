@@ -95,9 +95,9 @@ fn decode_base64(blob: &str) -> impl Iterator<Item = Vec<u8>> {
 fn decode_hex(blob: &str) -> impl Iterator<Item = Vec<u8>> {
     let runs = blob.split(|c: char| !c.is_ascii_hexdigit());
     let long_runs = runs.filter(|run| run.len() >= 2 * MIN_BYTES);
-    long_runs.flat_map(|run| [run, &run[1..]]).map(|run| {
-        let pairs = (0..run.len() / 2).map(|index| &run[2 * index..2 * index + 2]);
-        pairs.filter_map(|pair| u8::from_str_radix(pair, 16).ok()).collect()
+    long_runs.flat_map(|run| [run, &run[1..]]).filter_map(|run| {
+        let whole_pairs = &run[..run.len() - run.len() % 2];
+        hex::decode(whole_pairs).ok()
     })
 }
 

@@ -32,8 +32,7 @@ fn the_commands_of_mongodb_are_exchanges() {
     let mut operations = Vec::new();
     for line in capture.lines() {
         let direction = if line.starts_with('>') { ToServer } else { ToWorker };
-        let byte_at = |at: usize| u8::from_str_radix(&line[at..at + 2], 16).expect("hexadecimal");
-        let bytes = Vec::from_iter((1..line.len()).step_by(2).map(byte_at));
+        let bytes = hex::decode(&line[1..]).expect("hexadecimal");
         operations.extend(play(&mut parser, &[(direction, &bytes)]));
     }
     let commands = ["Read find e-0007", "Call insert e-0007", "Call update", "Call insert e-0008"];

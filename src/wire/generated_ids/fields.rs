@@ -21,7 +21,7 @@ static UNIQUE_ID: LazyLock<Regex> = LazyLock::new(|| {
 /// Each in a form that does not depend on its encoding.
 pub(super) fn unique_ids(bytes: &[u8]) -> Vec<String> {
     let ids = UNIQUE_ID.captures_iter(bytes).map(|captures| match captures.name("binary") {
-        Some(uuid) => uuid.as_bytes().iter().map(|byte| format!("{byte:02x}")).collect(),
+        Some(uuid) => hex::encode(uuid.as_bytes()),
         None => simplify(&String::from_utf8_lossy(&captures[0])),
     });
     ids.collect()

@@ -147,7 +147,7 @@ impl Column {
         match (text, <[u8; 16]>::try_from(value)) {
             (Some(text), _) => text.to_owned(),
             (None, Ok(uuid)) if is_binary => {
-                let hex = format!("{:032x}", u128::from_be_bytes(uuid));
+                let hex = hex::encode(uuid);
                 [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
             }
             (None, _) => value.escape_ascii().to_string(),

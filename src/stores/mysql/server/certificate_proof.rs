@@ -32,9 +32,7 @@ impl CertificateProof<'_> {
         hash.update(stored_password.as_ref());
         hash.update(self.nonce);
         hash.update(digest(&SHA256, certificate).as_ref());
-        let digits =
-            Vec::from_iter(hash.finish().as_ref().iter().map(|byte| format!("{byte:02X}")));
-        digits.concat()
+        hex::encode_upper(hash.finish())
     }
 }
 

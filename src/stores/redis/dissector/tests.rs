@@ -34,8 +34,7 @@ fn capture(client: &str) -> Vec<(Direction, Vec<u8>)> {
         format!("{}/fixtures/testdata/wire/stores/redis-{client}.wire", env!("CARGO_MANIFEST_DIR"));
     let decode = |line: &str| {
         let direction = if line.starts_with('>') { ToServer } else { ToWorker };
-        let byte = |start: usize| u8::from_str_radix(&line[start..start + 2], 16).expect("hex");
-        (direction, (1..line.len()).step_by(2).map(byte).collect())
+        (direction, hex::decode(&line[1..]).expect("hexadecimal"))
     };
     std::fs::read_to_string(path).expect("a capture").lines().map(decode).collect()
 }

@@ -41,15 +41,11 @@ pub(super) fn format_latin1(bytes: &[u8]) -> String {
 }
 
 pub(super) fn parse_uuid(text: &str) -> Option<Vec<u8>> {
-    let digits = text.replace('-', "");
-    if digits.len() != 2 * UUID_BYTES || digits.starts_with('+') {
-        return None;
-    }
-    Some(u128::from_str_radix(&digits, 16).ok()?.to_be_bytes().to_vec())
+    hex::decode(text.replace('-', "")).ok().filter(|bytes| bytes.len() == UUID_BYTES)
 }
 
 pub(super) fn format_uuid(bytes: &[u8]) -> String {
-    let mut text: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+    let mut text = hex::encode(bytes);
     for offset in [20, 16, 12, 8] {
         text.insert(offset, '-');
     }
