@@ -119,21 +119,14 @@ pub fn write_all(
 /// Writes `dir/name` through a temporary file and a rename, so that it is never half written, even
 /// after a crash. On an error, the temporary file is removed.
 pub(crate) fn write_atomically(dir: &Path, name: &str, text: &str) -> io::Result<()> {
-    let partial = dir.join(format!(".{name}.partial"));
-    let result = write_and_sync(&partial, text).and_then(|()| fs::rename(&partial, dir.join(name)));
-    if result.is_err() {
-        // A failed clean-up must not hide the original error.
-        let _ = fs::remove_file(&partial);
-        return result;
-    }
+    // `tempfile_in` would make the file private, and add its random name to errors.
+    let mut partial = tempfile::Builder::new()
+        .prefix(&format!(".{name}."))
+        .suffix(".partial")
+        .make_in(dir, |path| File::create_new(path))?;
+    partial.as_file_mut().write_all(text.as_bytes())?;
+    partial.as_file().sync_all()?;
+    partial.persist(dir.join(name))?;
     // The rename is stored in the directory. Without this sync, a power failure could undo it.
     File::open(dir)?.sync_all()
-}
-
-fn write_and_sync(path: &Path, text: &str) -> io::Result<()> {
-    // In a directory from elsewhere, this name could be a pipe or a link to any file.
-    let _ = fs::remove_file(path);
-    let mut file = File::create_new(path)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()
 }
