@@ -41,6 +41,10 @@ fn assert_same_suite(definition: &Path) {
     if scenarios == ["fault-free"] {
         return;
     }
+    // Only Compose itself can resolve a project, and these tests run without it.
+    if arguments.iter().any(|line| line.starts_with("--compose")) {
+        return;
+    }
     let line = format!("--only {} {}", scenarios.join(","), arguments.join(" "));
     let test = parse(dir.path(), &line).expect("a service");
     let derived = test.derive_suite(&dir.path().join("out")).expect("the fault-free runs agree");

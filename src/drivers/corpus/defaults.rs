@@ -13,7 +13,7 @@ use crate::plan::Cell;
 use crate::verdict::{RunEvidence, judge};
 
 /// A recording, a scenario, its outcome without `allow`, and the entries that it needs.
-pub(super) const CASES: [(&str, &str, Outcome, &[&str]); 14] = [
+pub(super) const CASES: [(&str, &str, Outcome, &[&str]); 17] = [
     ("pulsar-correct", "tombstone", Fail, &["tombstone"]),
     ("pulsar-correct", "malformed", Fail, &["malformed"]),
     ("kafka-stored-offsets", "malformed", Fail, &["malformed"]),
@@ -25,6 +25,9 @@ pub(super) const CASES: [(&str, &str, Outcome, &[&str]); 14] = [
     ("pulsar-refused-write", "published-twice", Fail, &["refused-write:payments"]),
     ("kafka-crash-loss", "published-twice", Fail, &["crash-loss"]),
     ("kafka-no-effect", "published-twice", Inconclusive, &["no-effect"]),
+    ("kafka-no-effect-samples", "published-twice", Inconclusive, &["no-effect"]),
+    ("kafka-marked-refusal", "published-twice", Inconclusive, &["refused-write:payments"]),
+    ("kafka-rate-limit", "killed-before-ack", Inconclusive, &["expiring-keys:valkey.attempts"]),
     ("pulsar-two-channels", "killed-after-publish-out-2", Fail, &["output-copies:{topic}-out"]),
     ("kafka-latest-output-fixed", "old-event", Inconclusive, &["coalescing:{topic}-out"]),
     (
@@ -102,13 +105,8 @@ fn an_allowed_stop_excuses_no_harm_to_an_earlier_event() {
 fn a_swallowed_refusal_loses_its_event_and_a_dead_letter_does_not() {
     let lost_in = |name: &str, scenario: &str| {
         let recording = Recording::of_scenario(name, scenario);
-        let mut lost = BTreeSet::new();
-        for assessment in refused_writes::assess(&recording.history(&recording.cell().subject)) {
-            if let Assessment::Observed(evidence) = assessment {
-                lost.extend(evidence.events());
-            }
-        }
-        Vec::from_iter(lost)
+        let assessments = refused_writes::assess(&recording.history(&recording.cell().subject));
+        Vec::from_iter(BTreeSet::from_iter(assessments.iter().flat_map(Assessment::events)))
     };
     assert_eq!(lost_in("kafka-swallow", "commit-fails"), ["e-0007"]);
     assert!(lost_in("pulsar-correct", "keeps-failing").is_empty());

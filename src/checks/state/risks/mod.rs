@@ -101,6 +101,14 @@ pub(crate) enum Assessment {
 }
 
 impl Assessment {
+    /// The events that its observation names.
+    pub(crate) fn events(&self) -> BTreeSet<String> {
+        match self {
+            Self::Observed(evidence) => evidence.events(),
+            Self::NoEvidence | Self::Absent => BTreeSet::new(),
+        }
+    }
+
     /// Combines the assessments of several faults or runs. The first observation counts.
     fn strongest(assessments: impl Iterator<Item = Self>) -> Self {
         assessments.fold(Self::NoEvidence, |strongest, next| match (&strongest, &next) {
