@@ -202,16 +202,20 @@ pub(super) fn of_unit(
 /// The harm that a fault-free run shows by itself, and that no comparison with it would find.
 fn risks_without_faults(unit: &Unit, spec: &StateSpec, history: &History) -> Vec<UnitNotice> {
     let mut notices = UnitNotice::of_risk(spec, Risk::ChangedBody, assess_bodies(spec, history));
-    if spec.is_serial && spec.defaults.contains(Risk::RefusedWrite) {
-        let assessments = refused_writes::assess(history);
-        notices.extend(UnitNotice::of_risk(spec, Risk::RefusedWrite, assessments));
-    }
-    if spec.is_serial && spec.defaults.contains(Risk::NoEffect) {
+    if spec.is_serial && !spec.defaults.is_empty() {
         let mut programs = unit.programs();
         let are_alike = programs.all(|one| one.samples.len() <= 1 && one.samples_file.is_none());
-        let skipped = SkippedEvents::of(history, are_alike);
-        notices.extend(UnitNotice::of_risk(spec, Risk::CrashLoss, skipped.assess_crash_loss()));
-        notices.extend(UnitNotice::of_risk(spec, Risk::NoEffect, skipped.assess_no_effect()));
+        let refusals = refused_writes::assess(history);
+        let skipped = SkippedEvents::of(history, are_alike, &refusals);
+        for (risk, assessments) in [
+            (Risk::RefusedWrite, refusals),
+            (Risk::CrashLoss, skipped.assess_crash_loss()),
+            (Risk::NoEffect, skipped.assess_no_effect()),
+        ] {
+            if spec.defaults.contains(risk) {
+                notices.extend(UnitNotice::of_risk(spec, risk, assessments));
+            }
+        }
     }
     notices.retain(|notice| notice.consequence().is_some());
     notices

@@ -32,6 +32,7 @@ pub(crate) fn assess(history: &History) -> Vec<Assessment> {
     let with_effects = events_with_effects(history);
     let unrefused =
         Vec::from_iter(acknowledged.iter().filter(|id| !refused_events.contains_key(id)));
+    let usual_tables = usual_tables(history, &unrefused);
     let mut by_place: BTreeMap<(Option<String>, bool), (Refusal, BTreeSet<String>)> =
         BTreeMap::new();
     for (event, refused) in refused_events {
@@ -50,7 +51,8 @@ pub(crate) fn assess(history: &History) -> Vec<Assessment> {
         let is_discarded = if has_later_write {
             // Neither a retry nor a record of its own, but a write such as that of an inbox row.
             let is_usual = |write: &&TracedRequest| {
-                write.written_table != place && is_usual_write(history, write, &unrefused)
+                let table = write.written_table.as_ref();
+                table != place.as_ref() && table.is_some_and(|name| usual_tables.contains(name))
             };
             lacks_own_write && later_writes.iter().all(is_usual)
         } else {
@@ -70,13 +72,12 @@ pub(crate) fn assess(history: &History) -> Vec<Assessment> {
     observations.collect()
 }
 
-/// Whether it writes a table that the events without a refusal write too. If there are none of
-/// those, any table can be such a one.
-fn is_usual_write(history: &History, write: &TracedRequest, unrefused: &[&String]) -> bool {
-    let mut of_table = writes(history).filter(|other| other.written_table == write.written_table);
-    let is_for_unrefused =
-        |other: &TracedRequest| unrefused.iter().any(|event| !times_of(other, event).is_empty());
-    write.written_table.is_some() && (unrefused.is_empty() || of_table.any(is_for_unrefused))
+/// The tables that the events without a refusal write, or all written tables without such events.
+fn usual_tables<'a>(history: &'a History, unrefused: &[&String]) -> BTreeSet<&'a String> {
+    let is_usual = |write: &&TracedRequest| {
+        unrefused.is_empty() || unrefused.iter().any(|event| !times_of(write, event).is_empty())
+    };
+    writes(history).filter(is_usual).filter_map(|write| write.written_table.as_ref()).collect()
 }
 
 fn refusals_by_event(history: &History) -> BTreeMap<&String, Refused> {

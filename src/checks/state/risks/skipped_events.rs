@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Assessment, Evidence, refused_writes};
+use super::{Assessment, Evidence};
 use crate::checks::state::bad_message::{acknowledged_events, events_with_effects};
 use crate::checks::state::{footprints, recorded_tables, unfinished_reason, warnings};
 use crate::evidence::History;
@@ -24,8 +24,8 @@ pub(crate) struct SkippedEvents {
 
 impl SkippedEvents {
     /// `are_alike` is whether all events come from one template. A missing id then shows a skipped
-    /// event even if it did not run alone.
-    pub(crate) fn of(history: &History, are_alike: bool) -> Self {
+    /// event even if it did not run alone. `refusals` are the assessments of `refused-write`.
+    pub(crate) fn of(history: &History, are_alike: bool, refusals: &[Assessment]) -> Self {
         if unfinished_reason(history, SettingNames::KEYS).is_some() {
             return Self::default();
         }
@@ -37,7 +37,8 @@ impl SkippedEvents {
         let mut skipped = &(&acknowledged_events(history) & &valid) - &with_effects;
         // An event that did not run alone has no footprint, so only its id shows its effects.
         skipped.retain(|event| has_writes_by_event.get(event).map_or(stores_ids, |has| !has));
-        let skipped = &(&skipped - &superseded_events(history)) - &refused_events(history);
+        let refused = BTreeSet::from_iter(refusals.iter().flat_map(Assessment::events));
+        let skipped = &(&skipped - &superseded_events(history)) - &refused;
 
         let crashed_at = BTreeSet::from_iter(
             warnings::crashes_at_work(history)
@@ -106,16 +107,6 @@ fn superseded_events(history: &History) -> BTreeSet<String> {
     events.filter(|event| !latest.contains(event) && !alone.contains(event)).cloned().collect()
 }
 
-fn refused_events(history: &History) -> BTreeSet<String> {
-    let mut events = BTreeSet::new();
-    for assessment in refused_writes::assess(history) {
-        if let Assessment::Observed(evidence) = assessment {
-            events.extend(evidence.events());
-        }
-    }
-    events
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};
@@ -145,7 +136,7 @@ mod tests {
 
     /// Whether `e-0002` is lost in a crash, and whether it is skipped without an explanation.
     fn classify(records: &[(u64, Value)], are_alike: bool) -> (bool, bool) {
-        let skipped = SkippedEvents::of(&history(3, records), are_alike);
+        let skipped = SkippedEvents::of(&history(3, records), are_alike, &[]);
         assert!((&skipped.in_crash | &skipped.unexplained).iter().all(|event| event == "e-0002"));
         (!skipped.in_crash.is_empty(), !skipped.unexplained.is_empty())
     }
