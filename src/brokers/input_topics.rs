@@ -147,14 +147,6 @@ impl Broker for InputTopics {
         Ok(total)
     }
 
-    async fn read_log(
-        &self,
-        names: &UnitNames,
-        topic: TopicRole,
-    ) -> Result<Vec<LogEntry>, BrokerError> {
-        super::collect_log(self, names, topic).await
-    }
-
     async fn stream_log(
         &self,
         names: &UnitNames,

@@ -190,7 +190,11 @@ pub trait Broker: Send + Sync {
         &self,
         names: &UnitNames,
         topic: TopicRole,
-    ) -> Result<Vec<LogEntry>, BrokerError>;
+    ) -> Result<Vec<LogEntry>, BrokerError> {
+        let mut log = Vec::new();
+        self.stream_log(names, topic, &mut |part: Vec<LogEntry>| log.extend(part)).await?;
+        Ok(log)
+    }
 
     /// Passes the messages of `read_log` to `sink` in parts. After an error they are incomplete.
     async fn stream_log(
@@ -198,21 +202,14 @@ pub trait Broker: Send + Sync {
         names: &UnitNames,
         topic: TopicRole,
         sink: &mut LogSink<'_>,
-    ) -> Result<(), BrokerError> {
-        let log = self.read_log(names, topic).await?;
-        sink(log);
-        Ok(())
-    }
+    ) -> Result<(), BrokerError>;
 
     /// The messages of `read_log` with their content, except those of aborted transactions.
     async fn read_messages(
         &self,
         names: &UnitNames,
         topic: TopicRole,
-    ) -> Result<Vec<StoredMessage>, BrokerError> {
-        let what = format!("read the messages of {}", names.topic(topic));
-        Err(BrokerError { broker: self.kind(), what, detail: String::from("not supported") })
-    }
+    ) -> Result<Vec<StoredMessage>, BrokerError>;
 
     /// Performs an admin action, such as adding a partition.
     async fn administer(
@@ -239,16 +236,4 @@ async fn confirm_rewind(
     }
     let smallest = backlogs.into_iter().min().unwrap_or(0);
     Ok(AdminOutcome { text: format!("{smallest} messages are replayed"), holds: smallest > 0 })
-}
-
-/// `read_log` for a broker that implements `stream_log`.
-#[cfg(feature = "servers")]
-async fn collect_log(
-    broker: &impl Broker,
-    names: &UnitNames,
-    topic: TopicRole,
-) -> Result<Vec<LogEntry>, BrokerError> {
-    let mut log = Vec::new();
-    broker.stream_log(names, topic, &mut |part: Vec<LogEntry>| log.extend(part)).await?;
-    Ok(log)
 }

@@ -163,14 +163,6 @@ impl<B: Broker> Broker for TimeoutBroker<B> {
         self.timed("read counters", self.inner.counts(names, topic)).await
     }
 
-    async fn read_log(
-        &self,
-        names: &UnitNames,
-        topic: TopicRole,
-    ) -> Result<Vec<LogEntry>, BrokerError> {
-        super::collect_log(self, names, topic).await
-    }
-
     async fn stream_log(
         &self,
         names: &UnitNames,

@@ -33,7 +33,7 @@ pub(crate) use self::container::server_spec;
 use self::topic::Topic;
 use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, StoredMessage, UnitNames};
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::{LogEntry, ReadKind, TopicCounts};
+use crate::evidence::event::{ReadKind, TopicCounts};
 use crate::names::{BrokerKind, EvidenceSource, TopicRole};
 use crate::spec::admin::AdminAction;
 use crate::spec::withhold::WithheldResource;
@@ -371,14 +371,6 @@ impl Broker for PulsarObserver {
             messages_out: exists
                 .then(|| partitions.iter().map(stats::TopicStats::messages_out).sum()),
         })
-    }
-
-    async fn read_log(
-        &self,
-        names: &UnitNames,
-        topic: TopicRole,
-    ) -> Result<Vec<LogEntry>, BrokerError> {
-        super::collect_log(self, names, topic).await
     }
 
     async fn stream_log(
