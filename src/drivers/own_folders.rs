@@ -20,9 +20,8 @@ const HIDDEN_PREFIX: &str = ".ackproof";
 /// The folders that have further generated suites.
 const SUITE_FOLDERS: [&str; 2] = ["rounds", "shrink"];
 /// Other names that ackproof writes besides its reports. A user's files can have them too.
-const COMMON_NAMES: &str = "conformance.html conformance.yaml coverage.tsv failed-attempt \
-    histories last-failed.json logs matrix.tsv out parts pins.lock pins.yaml rounds run.json \
-    shrink";
+const COMMON_NAMES: &str = "conformance.html conformance.yaml coverage.tsv histories \
+    last-failed.json logs matrix.tsv out parts pins.lock pins.yaml rounds run.json shrink";
 
 /// Gives the folder a `.gitignore` if it is empty or has only ackproof's files. A folder inside
 /// such a folder gets none, so that a published copy of it can be committed.
