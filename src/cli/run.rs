@@ -2,7 +2,7 @@
 
 use super::output;
 use crate::drivers::Error;
-use crate::drivers::pipeline::Pipeline;
+use crate::drivers::pipeline::Runner;
 use crate::drivers::pipeline::options::RunOptions;
 use crate::drivers::planning::RunnablePlan;
 use crate::saved;
@@ -27,8 +27,8 @@ pub(super) async fn run_plan(
     command: Vec<String>,
     runnable: &RunnablePlan,
 ) -> Result<u8, Error> {
-    let pipeline = Pipeline::new(runnable, options, command);
-    let finished = pipeline.with_witness_runs().run().await?;
+    let runner = Runner::new(runnable, options, command);
+    let finished = runner.with_witness_runs().run().await?;
     let code = output::print_run(&finished);
     let Some(baseline) = &options.baseline else { return Ok(code) };
     let plan = saved::read_plan(&finished.dir).map_err(|error| {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use super::pipeline::options::RunOptions;
 use super::pipeline::serial_runs::SerialRunPlanner;
 use super::pipeline::stages::FinishedStages;
-use super::pipeline::{FinishedRun, Pipeline};
+use super::pipeline::{FinishedRun, Runner};
 use super::planning::RunnablePlan;
 use super::{Error, planning, render_problems};
 use crate::crash::{self, SweepMode, SweepTarget};
@@ -47,7 +47,7 @@ impl Sweep {
         let (recording_plan, target) = crash::plan_recording(&plan).map_err(Error::Usage)?;
         let recording = RunnablePlan { plan: recording_plan, manifests };
         let mut serial_runs = SerialRunPlanner::default();
-        Pipeline::new(&recording, options, command)
+        Runner::new(&recording, options, command)
             .with_stages("cannot plan the crash-point sweep", move |finished| {
                 match finished.count {
                     1 => self.plan_crash_points(&plan, &target, finished),

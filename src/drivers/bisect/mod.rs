@@ -19,7 +19,7 @@ use self::target::Target;
 use super::pipeline::directory_lock::DirectoryLock;
 use super::pipeline::interrupt::unless_interrupted;
 use super::pipeline::options::{KnownDeviations, RunOptions};
-use super::pipeline::{Pipeline, output_dir, previous_run};
+use super::pipeline::{Runner, output_dir, previous_run};
 use super::planning::defaults::Suites;
 use super::planning::selection::Selection;
 use super::planning::{RunnablePlan, worker_dirs};
@@ -371,7 +371,7 @@ impl Bisection<'_> {
         let cells: BTreeSet<_> = runnable.plan.cells.iter().map(|cell| cell.id.clone()).collect();
         let command = selection.run_command(&cells);
         let command = command.flag("--strict", true).images(options.images).into_words();
-        let run = Pipeline::new(&runnable, &options, command).with_witness_runs().run().await;
+        let run = Runner::new(&runnable, &options, command).with_witness_runs().run().await;
         let report = run.map_err(Untested::Fatal)?.report;
         if report.run.cancelled {
             return Err(Untested::Fatal(Error::Interrupted));

@@ -20,7 +20,7 @@ use self::suite::ChaosSuite;
 use super::generated::{self, Workspace};
 use super::pipeline::serial_runs::SerialRunPlanner;
 use super::pipeline::stages::Staging;
-use super::pipeline::{FinishedRun, Pipeline};
+use super::pipeline::{FinishedRun, Runner};
 use super::planning::RunnablePlan;
 use super::service::discovery::{Discovery, mark_first_runs};
 use super::{Error, planning, stderr};
@@ -80,7 +80,7 @@ impl ChaosTest {
         let options = &self.workspace.options;
         let (mut runnable, command) = self.save_and_plan()?;
         let Some(service) = self.suite.service() else {
-            let run = Pipeline::new(&runnable, options, command).run().await?;
+            let run = Runner::new(&runnable, options, command).run().await?;
             return Ok(ChaosResults { plan: runnable.plan, run });
         };
         mark_first_runs(&mut runnable.plan);
@@ -91,15 +91,15 @@ impl ChaosTest {
             serial_runs: SerialRunPlanner::default(),
         }));
         let shared = Arc::clone(&stages);
-        let mut pipeline = Pipeline::new(&runnable, options, command);
-        pipeline.staging = Staging::ReferencesFirst;
+        let mut runner = Runner::new(&runnable, options, command);
+        runner.staging = Staging::ReferencesFirst;
         let facts = ServiceFacts {
             suite: Some(self.workspace.dir.join("chaos.yaml").display().to_string()),
             suite_variables: service.secrets.clone(),
             ..ServiceFacts::default()
         };
         let observed = Arc::clone(&stages);
-        let run = pipeline
+        let run = runner
             .with_service_facts(move || {
                 let stages = observed.lock();
                 ServiceFacts { discovered: stages.discovery.summary(), ..facts }

@@ -10,7 +10,7 @@ use super::ChaosTest;
 use super::shrink::{Case, Failure, Shrinker};
 use crate::checks::{FindingResult, format_count};
 use crate::drivers::pipeline::options::{ProgressOutput, RunOptions};
-use crate::drivers::pipeline::{Pipeline, interrupt};
+use crate::drivers::pipeline::{Runner, interrupt};
 use crate::drivers::{generated, planning, render_problems, stderr};
 use crate::names::event_id::ordinal_of;
 use crate::names::identity::ScenarioId;
@@ -162,9 +162,9 @@ impl FailedSeed<'_> {
         let runnable = planned.map_err(ShrinkError::Invalid)?;
         let progress = ProgressOutput::Nothing;
         let options = RunOptions { out, progress, ..workspace.options.clone() };
-        let mut pipeline = Pipeline::new(&runnable, &options, command);
-        pipeline.time_limit = Some(limit);
-        let run = pipeline.run().await.map_err(|error| {
+        let mut runner = Runner::new(&runnable, &options, command);
+        runner.time_limit = Some(limit);
+        let run = runner.run().await.map_err(|error| {
             error.print();
             ShrinkError::NoResult(options.out.clone())
         })?;

@@ -11,6 +11,9 @@ use crate::containers::cleanup::{CleanupScope, remove_dead_runs};
 use crate::containers::engine::DockerEngine;
 use crate::drivers::stderr;
 
+/// The reaction of a run that stops at the first signal.
+pub(super) const STOPPING: &str = "stopping units, removing servers, writing reports";
+
 /// One channel for the whole process, so that no signal is lost between two listeners.
 static INTERRUPTED: OnceLock<watch::Sender<bool>> = OnceLock::new();
 /// What the process currently does on a signal, for the message.
@@ -55,11 +58,14 @@ pub(crate) fn is_interrupted() -> bool {
     INTERRUPTED.get().is_some_and(|sender| *sender.borrow())
 }
 
-/// Becomes true at the signal or after `limit`. It then closes, so that no unit waits to settle.
-pub(super) fn with_time_limit(
-    mut signal: watch::Receiver<bool>,
-    limit: Duration,
+/// Becomes true at the first signal, or after `limit`. With a limit it then closes, so that no unit
+/// waits to settle.
+pub(super) fn on_signal_or_after(
+    reaction: &'static str,
+    limit: Option<Duration>,
 ) -> watch::Receiver<bool> {
+    let mut signal = on_signal(reaction);
+    let Some(limit) = limit else { return signal };
     let (sender, cancel) = watch::channel(false);
     tokio::spawn(async move {
         let interrupted = async { signal.wait_for(|received| *received).await.is_ok() };

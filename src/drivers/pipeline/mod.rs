@@ -47,6 +47,7 @@ use crate::containers::cleanup::{CleanupScope, remove_dead_runs};
 use crate::containers::engine::DockerEngine;
 use crate::containers::image::recipes_folder;
 use crate::env::EnvError;
+use crate::env::health::cpu_count;
 use crate::env::ports::PortAllocator;
 use crate::env::run_lock::RunLock;
 use crate::env::settings::ServerSettings;
@@ -65,8 +66,8 @@ use crate::saved;
 use crate::saved::parts::SavedRun;
 use crate::verdict::{RunRecord, RunReport};
 
-/// One run of a plan.
-pub(crate) struct Pipeline<'a> {
+/// Runs one plan, judges it and writes its reports.
+pub(crate) struct Runner<'a> {
     pub(crate) runnable: &'a RunnablePlan,
     pub(crate) options: &'a RunOptions,
     /// The command line that the reports give for repeating the run.
@@ -89,7 +90,7 @@ pub(crate) struct FinishedRun {
     pub(crate) dir: PathBuf,
 }
 
-impl<'a> Pipeline<'a> {
+impl<'a> Runner<'a> {
     pub(crate) fn new(
         runnable: &'a RunnablePlan,
         options: &'a RunOptions,
@@ -184,7 +185,7 @@ impl<'a> Pipeline<'a> {
         let setup = RunSetup {
             boot,
             out: out.to_owned(),
-            jobs: options.jobs.unwrap_or_else(|| record::cpu_count() * 4),
+            jobs: options.jobs.unwrap_or_else(|| cpu_count() * 4),
             // Without an engine nothing can run, and a build would only delay that error.
             workers: match &engine {
                 Ok(_) => worker_builds::build_all(runnable, &notices, cancel.clone()).await,
@@ -290,15 +291,12 @@ impl<'a> Pipeline<'a> {
     /// Becomes true at a signal or at the time limit.
     fn cancellation(&self) -> watch::Receiver<bool> {
         let has_chaos = self.runnable.plan.units.iter().any(|unit| unit.chaos().is_some());
-        let signal = interrupt::on_signal(if has_chaos && self.time_limit.is_none() {
+        let reaction = if has_chaos && self.time_limit.is_none() {
             "healing faults and judging what ran (a second interrupt stops at once)"
         } else {
-            "stopping units, removing servers, writing reports"
-        });
-        match self.time_limit {
-            Some(limit) => interrupt::with_time_limit(signal, limit),
-            None => signal,
-        }
+            interrupt::STOPPING
+        };
+        interrupt::on_signal_or_after(reaction, self.time_limit)
     }
 }
 

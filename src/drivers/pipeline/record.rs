@@ -10,6 +10,7 @@ use super::error::RunError;
 use super::options::KnownDeviations;
 use super::{output_dir, previous_run};
 use crate::containers::engine::DockerEngine;
+use crate::env::health::cpu_count;
 use crate::env::run_lock::RunLock;
 use crate::evidence::secrets::redact;
 use crate::reports::service::facts::ServiceFacts;
@@ -57,11 +58,6 @@ pub(crate) fn host(engine: Option<&DockerEngine>) -> Host {
         memory_mb: memory_kib / 1024,
         engine: engine.map_or_else(|| String::from("none"), |engine| engine.version().to_owned()),
     }
-}
-
-/// The number of cores that this process may use, or 1 if that is unknown.
-pub(crate) fn cpu_count() -> usize {
-    crate::env::health::cpu_count()
 }
 
 /// Keeps `run.json` current, so that a killed run can be judged.

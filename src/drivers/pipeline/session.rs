@@ -19,6 +19,7 @@ use super::{
 };
 use crate::drivers::planning::RunnablePlan;
 use crate::drivers::{Error, stderr};
+use crate::env::health::cpu_count;
 use crate::env::run_lock::RunLock;
 use crate::env::settings::ServerSettings;
 use crate::evidence::History;
@@ -81,7 +82,7 @@ impl Session {
         let setup = RunSetup {
             boot: boot_setup(options, settings, &run_lock, Ok(engine), cancel.subscribe()),
             out: out.clone(),
-            jobs: options.jobs.unwrap_or_else(record::cpu_count),
+            jobs: options.jobs.unwrap_or_else(cpu_count),
             workers,
             cancel: cancel.subscribe(),
             after_unit: Box::new(|_| NextAction::Continue),
@@ -259,11 +260,8 @@ fn inconclusive(error: impl ToString) -> Error {
 
 /// Becomes true at a signal or at the deadline.
 fn cancellation(deadline: Option<Instant>) -> watch::Sender<bool> {
-    let mut signal = interrupt::on_signal("stopping units, removing servers, writing reports");
-    if let Some(deadline) = deadline {
-        let time_left = deadline.saturating_duration_since(Instant::now());
-        signal = interrupt::with_time_limit(signal, time_left);
-    }
+    let time_left = deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
+    let mut signal = interrupt::on_signal_or_after(interrupt::STOPPING, time_left);
     let cancel = watch::Sender::new(false);
     let sender = cancel.clone();
     tokio::spawn(async move {

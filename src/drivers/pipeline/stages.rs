@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::{Pipeline, output_dir};
+use super::{Runner, output_dir};
 use crate::checks::state::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::History;
@@ -246,7 +246,7 @@ impl FinishedStages {
     }
 }
 
-impl Pipeline<'_> {
+impl Runner<'_> {
     /// Calls `plan_next` after each stage, until it returns `None`. It returns the plan of the
     /// whole run, whose new units are the next stage. They can use only the workers of the first
     /// plan. Errors are reported under `error_context`.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
-use super::Pipeline;
+use super::Runner;
 use super::serial_runs::SerialRunPlanner;
 use super::stages::{FinishedStages, Staging};
 use crate::checks::state::races::WitnessRun;
@@ -130,7 +130,7 @@ pub(super) fn awaited_ids(
     awaited
 }
 
-impl Pipeline<'_> {
+impl Runner<'_> {
     /// Lets a service's run without other stages add serial runs, and witness runs if its suite
     /// asks for them.
     pub(crate) fn with_witness_runs(self) -> Self {

@@ -47,7 +47,7 @@ use super::generated::scenario::Scenario;
 use super::generated::{self, Workspace, yaml};
 use super::pipeline::options::OnFailure;
 use super::pipeline::server_keeper::ServerKeeper;
-use super::pipeline::{FinishedRun, Pipeline, guide, programs};
+use super::pipeline::{FinishedRun, Runner, guide, programs};
 use super::planning::{self, RunnablePlan};
 use super::run_command::RunCommand;
 use super::stderr;
@@ -86,8 +86,8 @@ impl ServiceTest {
 
         let shared = Arc::clone(&exploration);
         let explored = Arc::clone(&exploration);
-        let pipeline = Pipeline::new(&fault_free, &self.workspace.options, self.run_command());
-        let run = Pipeline { guide: Some(&*exploration), shortcuts, ..pipeline }
+        let runner = Runner::new(&fault_free, &self.workspace.options, self.run_command());
+        let run = Runner { guide: Some(&*exploration), shortcuts, ..runner }
             .with_service_facts(move || explored.lock().facts())
             .with_stages("cannot plan the scenarios", move |finished| {
                 shared.lock().plan_stage(finished)
@@ -111,7 +111,7 @@ impl ServiceTest {
         last_failed: &LastFailed,
     ) -> Result<(RunnablePlan, Vec<Unit>), PlanError> {
         if let Some(old) = &self.service.old_version {
-            // The pipeline checks only its first stage, which has none of the new version.
+            // The runner checks only its first stage, which has none of the new version.
             planning::secrets::require_variables(&draft.plan).map_err(PlanError::setup)?;
             programs::check_plan(&draft.plan).map_err(PlanError::setup)?;
             return Ok((self.plan_old_fault_free(old)?, Vec::new()));

@@ -12,7 +12,7 @@ use super::compare::{Batch, Records, Test, TestRecord, Urgency};
 use super::coverage::Coverage;
 use super::guidance::Guide;
 use super::results::{Results, RunResult, Version};
-use super::runner::{Load, Output, Runner, Trial};
+use super::runner::{Load, Output, Trial, TrialRunner};
 use super::seeds::{Candidate, SeedQueue};
 use super::shipped::ShippedScenario;
 use super::summary::describe_seeds;
@@ -57,7 +57,7 @@ type RunningTrial<'a> = LocalBoxFuture<'a, (Test, Version, Option<RunResult>)>;
 
 pub(super) struct Explorer<'a> {
     search: &'a Search<'a>,
-    runner: &'a Runner<'a>,
+    runner: &'a TrialRunner<'a>,
     shipped: &'a [ShippedScenario],
     started_scenarios: usize,
     listed_seeds: VecDeque<u64>,
@@ -78,7 +78,7 @@ pub(super) struct Explorer<'a> {
 impl<'a> Explorer<'a> {
     pub(super) fn new(
         search: &'a Search<'a>,
-        runner: &'a Runner<'a>,
+        runner: &'a TrialRunner<'a>,
         shipped: &'a [ShippedScenario],
     ) -> Self {
         let request = search.request;

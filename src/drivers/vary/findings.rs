@@ -6,7 +6,7 @@ use super::case::{self, Case};
 use super::compare::{Records, Test};
 use super::minimize::{Minimizer, Shrunk, shows};
 use super::results::{Results, Version};
-use super::runner::Runner;
+use super::runner::TrialRunner;
 use super::shipped::ShippedScenario;
 use super::summary::describe_pooled_counts;
 use super::symptom::Symptom;
@@ -57,7 +57,7 @@ impl Finding {
 
 pub(super) struct Investigator<'a> {
     pub(super) search: &'a Search<'a>,
-    pub(super) runner: &'a Runner<'a>,
+    pub(super) runner: &'a TrialRunner<'a>,
     pub(super) records: &'a Records,
     pub(super) shipped: &'a [ShippedScenario],
 }

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 
 use super::case::Case;
 use super::results::{Results, RunResult, Version};
-use super::runner::{Load, Output, Runner, Trial};
+use super::runner::{Load, Output, Trial, TrialRunner};
 use super::shrink::Shrinker;
 use super::symptom::Symptom;
 use crate::checks::format_count;
@@ -35,7 +35,7 @@ pub(super) fn shows(replays: &Results, symptom: &Symptom) -> bool {
 }
 
 pub(super) struct Minimizer<'a> {
-    pub(super) runner: &'a Runner<'a>,
+    pub(super) runner: &'a TrialRunner<'a>,
     pub(super) symptom: &'a Symptom,
     /// The id of the scenario.
     pub(super) id: String,

@@ -48,7 +48,7 @@ use self::explore::{Exploration, Explorer};
 use self::findings::Investigator;
 pub(crate) use self::resolve::broker_of_pin;
 use self::results::RunResult;
-use self::runner::Runner;
+use self::runner::TrialRunner;
 pub(crate) use self::seeds::Shard;
 use self::shipped::ShippedScenario;
 use self::space::Space;
@@ -135,7 +135,7 @@ impl<'a> Search<'a> {
         let _lock = self.target.workspace.lock()?;
         self.prepare_directory(&first_seeds).map_err(Error::usage)?;
         self.announce();
-        let started = Runner::start(&self.target, self.budget.map(Budget::end)).await;
+        let started = TrialRunner::start(&self.target, self.budget.map(Budget::end)).await;
         let runner = started.map_err(|error| self.explain_failed_start(error))?;
         let shipped = &self.shipped_scenarios();
 

@@ -14,8 +14,9 @@ use super::target::Target;
 use super::throttle::Throttle;
 use crate::drivers::pipeline::options::{ProgressOutput, RunOptions};
 use crate::drivers::pipeline::session::{FinishedCell, Session};
-use crate::drivers::pipeline::{output_dir, progress, record};
+use crate::drivers::pipeline::{output_dir, progress};
 use crate::drivers::{Error, generated, render_problems, stderr};
+use crate::env::health::cpu_count;
 use crate::plan::{Plan, Unit};
 use crate::suite::Problem;
 
@@ -71,7 +72,7 @@ impl Trial {
     }
 }
 
-pub(super) struct Runner<'a> {
+pub(super) struct TrialRunner<'a> {
     pub(super) target: &'a Target,
     pub(super) session: Session,
     pub(super) jobs: usize,
@@ -82,7 +83,7 @@ pub(super) struct Runner<'a> {
     throttle: Throttle,
 }
 
-impl<'a> Runner<'a> {
+impl<'a> TrialRunner<'a> {
     pub(super) async fn start(
         target: &'a Target,
         deadline: Option<Instant>,
@@ -90,7 +91,7 @@ impl<'a> Runner<'a> {
         let options = &target.workspace.options;
         let rounds_dir = target.workspace.dir.join(ROUNDS_DIR);
         remove_earlier_output(&rounds_dir);
-        let jobs = options.jobs.unwrap_or_else(|| record::cpu_count() * JOBS_PER_CPU);
+        let jobs = options.jobs.unwrap_or_else(|| cpu_count() * JOBS_PER_CPU);
         let progress = if progress::is_verbose() {
             ProgressOutput::Everything
         } else {
