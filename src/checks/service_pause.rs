@@ -28,7 +28,7 @@ impl ServicePause {
         let mut pause = Self { wait: LongestWait::NoEvent, restarts: 0 };
         for record in history.records().iter().filter(|record| records.contains(&record.seq)) {
             match &record.event {
-                Event::ProgramExited { .. } => pause.restarts += 1,
+                Event::ServiceExited { .. } => pause.restarts += 1,
                 Event::Released { event } => {
                     let wait = first_work_us(history, event)
                         .map_or(LongestWait::Endless, |at_us| {

@@ -192,8 +192,9 @@ pub enum Event {
     Redriven { events: Vec<String> },
     /// The final contents of one of a service's tables or output topics.
     Table(Table),
-    /// A program exited by itself. `output` is the end of its output.
-    ProgramExited { process: Process, exit: Exit, output: String },
+    /// A service exited by itself. `output` is the end of its output.
+    #[serde(rename = "program_exited")]
+    ServiceExited { process: Process, exit: Exit, output: String },
     /// What the proxy saw a process do with an event, in a unit with a service.
     Traced(TracedStep),
     /// When a service sent one statement, published to one topic or called one route.

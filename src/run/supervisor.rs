@@ -29,7 +29,7 @@ pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) 
     let Some(worker) = context.started_process(&process) else { return };
     worker.kill_process_tree();
     let output = error_output(context, &worker);
-    let exited = Event::ProgramExited { process: process.clone(), exit, output: output.clone() };
+    let exited = Event::ServiceExited { process: process.clone(), exit, output: output.clone() };
     context.recorder.record(exited);
     subjects::service::rejection::note_exit(context, exit, &output);
     let Some(exits) = context.services().note_exit(&process, exit) else { return };

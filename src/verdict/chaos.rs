@@ -59,7 +59,7 @@ pub(super) fn too_few_events(unit: &Unit, counters: &EventCounters) -> Option<Ev
 /// Whether the process exited after a step had started, and was handed to the supervisor.
 pub(super) fn was_supervised(unit: &Unit, history: &History, process: &Process) -> bool {
     let is_its_exit = |event: &Event| {
-        let Event::ProgramExited { process: exited, .. } = event else { return false };
+        let Event::ServiceExited { process: exited, .. } = event else { return false };
         exited == process
     };
     let mut after_first_step =
@@ -83,7 +83,7 @@ pub(super) fn verdict_notes(unit: &Unit, faults: &[FaultReport], history: &Histo
     let mut interventions = BTreeSet::new();
     for event in history.events() {
         match event {
-            Event::ProgramExited { process, .. } => exited.push(process.to_string()),
+            Event::ServiceExited { process, .. } => exited.push(process.to_string()),
             Event::Interrupted {} => {
                 interventions.insert("; a signal ended the schedule early");
             }

@@ -23,7 +23,7 @@ fn describe_crashes<'a>(worker: &str, events: impl Iterator<Item = &'a Event>) -
         match event {
             Event::Delivered { .. } => break,
             Event::Joined { process } if process.belongs_to(worker) => members.push(process),
-            Event::ProgramExited { process, exit, output }
+            Event::ServiceExited { process, exit, output }
                 if *exit != Exit::Code(0) && members.contains(&process) =>
             {
                 crashes.push((exit, output));
@@ -52,7 +52,7 @@ mod tests {
             match letter {
                 'j' => Event::Joined { process },
                 'd' => Event::Delivered { process, event: String::from("e-0001") },
-                _ => Event::ProgramExited { process, exit, output: String::new() },
+                _ => Event::ServiceExited { process, exit, output: String::new() },
             }
         };
         for (letters, expected) in

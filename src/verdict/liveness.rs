@@ -368,7 +368,7 @@ impl<'a> Activity<'a> {
                 self.ready.remove(process);
                 false
             }
-            Event::ProgramExited { process, exit, output } => {
+            Event::ServiceExited { process, exit, output } => {
                 self.ready.remove(process);
                 self.exits.push((process, *exit, output));
                 false

@@ -72,7 +72,7 @@ pub(crate) fn idle_exit(history: &History) -> Option<Evidence> {
             Event::Delivered { process, .. } => {
                 receivers.insert(process);
             }
-            Event::ProgramExited { process, exit, .. }
+            Event::ServiceExited { process, exit, .. }
                 if is_idle_exit(*exit, receivers.contains(process)) && has_subscribed(process) =>
             {
                 return Some(Evidence::Exited { worker: process.worker.clone() });

@@ -66,9 +66,9 @@ fn undecided_standstill(history: &History, records: &[Record]) -> Option<Standst
                 progress_us = *at_us;
                 exits = 0;
             }
-            Event::ProgramExited { process, exit, .. }
+            Event::ServiceExited { process, exit, .. }
                 if is_idle_exit(*exit, receivers.contains(process)) => {}
-            Event::ProgramExited { .. } => exits += 1,
+            Event::ServiceExited { .. } => exits += 1,
             Event::CapReached { .. } => return Some(Standstill::RedeliveryLoop),
             _ if is_timeout(event) => {
                 is_stalled = at_us.saturating_sub(progress_us) >= STOP_PAUSE.as_micros() as u64;

@@ -96,7 +96,7 @@ pub(super) fn crashes_at_work(history: &History) -> impl Iterator<Item = Crash<'
     let records = history.records().iter();
     let at_work = records.skip_while(|record| !matches!(record.event, Event::Delivered { .. }));
     at_work.filter_map(|record| match &record.event {
-        Event::ProgramExited { process, exit, .. } if *exit != Exit::Code(0) => {
+        Event::ServiceExited { process, exit, .. } if *exit != Exit::Code(0) => {
             Some(Crash { at_us: record.at_us, process, exit: *exit })
         }
         _ => None,

@@ -294,7 +294,7 @@ impl ServiceOptions {
         self.expect.iter().filter_map(|query| query_warning(query)).for_each(stderr::warn_once);
         for program in [&consumer].into_iter().chain(&redriver).chain(&relay).chain(&producer) {
             http_options::check_placeholders(program, &consumer.http)?;
-            check_program(program, &state.tables)?;
+            check_service(program, &state.tables)?;
             program.placeholder_warnings(true).iter().for_each(|text| stderr::warn_once(text));
         }
         let outage_s = self.outage.map_or(DEFAULT_OUTAGE_S, Into::into);
@@ -481,7 +481,7 @@ fn is_rust_worker(arguments: &TryArguments) -> bool {
 }
 
 /// The schema must define every table and column that `--effects` names.
-fn check_program(program: &ProgramSpec, effects: &[String]) -> Result<(), OptionError> {
+fn check_service(program: &ProgramSpec, effects: &[String]) -> Result<(), OptionError> {
     if let Some(problem) = program.validation_error(true) {
         return Err(OptionError::Program(problem));
     }

@@ -27,7 +27,7 @@ impl StallKind {
         let mut most_acknowledged = 0;
         for record in records {
             match record {
-                Event::ProgramExited { .. } => exits += 1,
+                Event::ServiceExited { .. } => exits += 1,
                 Event::Delivered { event, .. } if Some(event.as_str()) == stuck_event => {
                     deliveries += 1;
                 }
@@ -101,7 +101,7 @@ mod tests {
     fn kind_of(check: &str, letters: &str) -> StallKind {
         let process = || Process { worker: String::from("consumer"), incarnation: 1 };
         let to_record = |letter: char| match letter {
-            'x' => Event::ProgramExited {
+            'x' => Event::ServiceExited {
                 process: process(),
                 exit: Exit::Code(1),
                 output: String::new(),

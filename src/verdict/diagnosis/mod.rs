@@ -197,7 +197,7 @@ fn is_undecided_regression(cell: &CellReport, history: &History) -> bool {
     let is_end = |event: &Event| {
         matches!(event, Event::Settle { step: SettleStep::Expected, done: true, .. })
     };
-    let is_crash = |event: &Event| matches!(event, Event::ProgramExited { .. });
+    let is_crash = |event: &Event| matches!(event, Event::ServiceExited { .. });
     cell.outcome == Outcome::Fail
         && cell.findings.iter().all(|finding| finding.result != FindingResult::Violated)
         && history.global_events().any(is_end)

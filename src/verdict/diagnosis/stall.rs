@@ -34,7 +34,7 @@ impl Stall {
         let steps = event.map(|event| trace.steps(event)).unwrap_or_default();
         let last_step = steps.last().or_else(|| trace.all_steps().max_by_key(|step| step.last_us));
         let last_output = trace.history.global_events().rev().find_map(|event| match event {
-            Event::ProgramExited { process, output, .. } => {
+            Event::ServiceExited { process, output, .. } => {
                 let had_event = steps.iter().any(|step| step.process == *process);
                 (had_event || steps.is_empty()).then_some(output)
             }

@@ -169,7 +169,7 @@ fn worker_may_exit_after_a_fault_but_not_before() {
     let exit = Exit::Code(1);
     let exits = vec![
         worker_exit("consumer/3", exit, None),
-        Event::ProgramExited { process: process("consumer/3"), exit, output: String::new() },
+        Event::ServiceExited { process: process("consumer/3"), exit, output: String::new() },
     ];
     let judge = |events| judge_fault(schedule(None, &["kill"]), events, None);
     let report = judge([confirmed_kill(), exits.clone()].concat());

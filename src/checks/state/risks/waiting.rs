@@ -38,7 +38,7 @@ pub(super) fn no_timeout(fault: &InteractionFault, history: &History) -> Option<
 
 pub(super) fn idle_exit(history: &History) -> Assessment {
     let exited = history.global_events().find_map(|event| match event {
-        Event::ProgramExited { process, exit: Exit::Code(0), .. } => Some(process.worker.clone()),
+        Event::ServiceExited { process, exit: Exit::Code(0), .. } => Some(process.worker.clone()),
         _ => None,
     });
     exited.map_or(Assessment::Absent, |worker| Assessment::Observed(Evidence::Exited { worker }))
