@@ -21,6 +21,9 @@ pub(crate) fn without_selection_options(command: &[String]) -> Vec<String> {
 }
 
 /// Quotes an argument for a POSIX shell, if it needs quotes.
+///
+/// `shlex` quotes differently, and `verify` compares the commands of saved reports as text. It also
+/// splits a word at `^`, after which redaction would not recognise a secret.
 pub(crate) fn shell_quote(argument: &str) -> String {
     let is_safe = |c: char| c.is_ascii_alphanumeric() || "-_./=,:+@%".contains(c);
     if !argument.is_empty() && argument.chars().all(is_safe) {
