@@ -87,16 +87,23 @@ fn exit_code(verdict: Verdict) -> u8 {
     }
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("unknown metric `{metric}` in --budget; use one of: {}", .known.join(", "))]
+struct UnknownMetric {
+    metric: String,
+    known: Vec<String>,
+}
+
 /// Rejects a budget for a metric that no report has, because it could never be exceeded.
-fn check_metric_names(budgets: &[Budget], reports: &[&Report]) -> Result<(), String> {
+fn check_metric_names(budgets: &[Budget], reports: &[&Report]) -> Result<(), UnknownMetric> {
     let cells = reports.iter().flat_map(|report| &report.cells);
     let known: BTreeSet<&String> =
         cells.flat_map(|cell| cell.metrics()).map(|(name, _)| name).collect();
     match budgets.iter().find(|budget| !known.contains(&budget.number)) {
-        Some(Budget { number: metric, .. }) if !known.is_empty() => {
-            let known: Vec<_> = known.into_iter().map(String::as_str).collect();
-            Err(format!("unknown metric `{metric}` in --budget; use one of: {}", known.join(", ")))
-        }
+        Some(Budget { number: metric, .. }) if !known.is_empty() => Err(UnknownMetric {
+            metric: metric.clone(),
+            known: known.into_iter().cloned().collect(),
+        }),
         _ => Ok(()),
     }
 }
@@ -106,8 +113,8 @@ impl BaselineReport {
     /// and the comparison's. Cells that the run did not select do not count as missing. The plan
     /// shows which scenarios are unchanged.
     pub(crate) fn compare(&self, report: &RunReport, plan: &Plan, code: u8) -> u8 {
-        let rendered = json::render(report, None).map_err(|error| error.to_string());
-        let new: Report = match rendered.and_then(|text| text.parse()) {
+        let rendered = json::render(report, None);
+        let new = match rendered.and_then(|text| text.parse::<Report>().map_err(io::Error::other)) {
             Ok(new) => new,
             Err(reason) => {
                 let message = format!("cannot compare with the baseline: {reason}");

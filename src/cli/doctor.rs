@@ -1,7 +1,7 @@
 //! `ackproof doctor`: checks each requirement of a run and says how to fix those that fail.
 //! It installs and pulls nothing. Short-lived containers test ports and Compose networks.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use nix::unistd::{AccessFlags, access};
@@ -11,11 +11,13 @@ use super::redaction::load_redaction_patterns;
 use super::{exit, init, output, service_file};
 use crate::checks::format_count;
 use crate::containers::cleanup::container_counts_by_run;
+use crate::containers::compose::error::ComposeError;
 use crate::containers::compose::files::compose_command;
 use crate::containers::compose::relays;
 use crate::containers::engine::DockerEngine;
 use crate::containers::image::recipes_folder;
 use crate::drivers::planning::worker_dirs::manifest_paths;
+use crate::env::EnvError;
 use crate::env::run_lock::state_folder;
 use crate::env::settings::ServerSettings;
 use crate::suite::manifest;
@@ -23,12 +25,38 @@ use crate::suite::parse::parse_document;
 use crate::workers::build::probe_toolchain;
 use crate::workers::cache;
 
+/// Why a requirement is not met.
+#[derive(Debug, thiserror::Error)]
+enum CheckError {
+    #[error("{0} is not supported; use Linux")]
+    UnsupportedSystem(&'static str),
+    /// An entry of `drivers::Error::Environment`.
+    #[error("{0}")]
+    InvalidVariable(String),
+    #[error(transparent)]
+    Environment(#[from] EnvError),
+    #[error(transparent)]
+    Compose(#[from] ComposeError),
+    #[error("{version} is too old; install Docker Compose 2 or newer")]
+    OldCompose { version: String },
+    #[error("`docker` is not on the PATH; install the Docker CLI")]
+    NoDockerCli,
+    #[error("no worker.yaml in {} or its subdirectories; set --workers", .0.display())]
+    NoWorkers(PathBuf),
+    #[error("{}; run `validate`", format_count(*.problems as u64, "problem"))]
+    InvalidManifest { problems: usize },
+    #[error("{installed}; {toolchain}")]
+    UnusableWorker { installed: EnvError, toolchain: EnvError },
+    #[error("{} is not a writable directory", .0.display())]
+    NotWritable(PathBuf),
+}
+
 /// Prints one line for each check, and returns the exit code.
 pub(crate) async fn doctor(workers: &Path) -> u8 {
     let mut lines = Vec::new();
     let mut warnings = Vec::new();
     let mut code = exit::OK;
-    let mut record = |name: &str, result: Result<String, String>| match result {
+    let mut record = |name: &str, result: Result<String, CheckError>| match result {
         Ok(detail) => lines.push(format!("ok   {name}: {detail}")),
         Err(detail) => {
             lines.push(format!("FAIL {name}: {detail}"));
@@ -37,7 +65,7 @@ pub(crate) async fn doctor(workers: &Path) -> u8 {
     };
     match std::env::consts::OS {
         "linux" => record("system", Ok("linux".into())),
-        os => record("system", Err(format!("{os} is not supported; use Linux"))),
+        os => record("system", Err(CheckError::UnsupportedSystem(os))),
     }
     let mut problems = load_redaction_patterns().err().unwrap_or_default();
     problems.extend(ServerSettings::from_environment().err().unwrap_or_default());
@@ -46,7 +74,7 @@ pub(crate) async fn doctor(workers: &Path) -> u8 {
         record("environment variables", Ok("valid".into()));
     }
     for problem in problems {
-        record("environment variable", Err(problem));
+        record("environment variable", Err(CheckError::InvalidVariable(problem)));
     }
     let engine = DockerEngine::connect().await;
     match &engine {
@@ -64,7 +92,7 @@ pub(crate) async fn doctor(workers: &Path) -> u8 {
             let ports = check_ports(engine).await;
             record("published ports", ports);
         }
-        Err(error) => record("container engine", Err(error.to_string())),
+        Err(error) => record("container engine", Err(error.clone().into())),
     }
     match recipes_folder() {
         Some(dir) => record("image recipes", Ok(dir.display().to_string())),
@@ -72,9 +100,7 @@ pub(crate) async fn doctor(workers: &Path) -> u8 {
     }
     let paths = manifest_paths(workers);
     if paths.is_empty() {
-        let dir = workers.display();
-        let detail = format!("no worker.yaml in {dir} or its subdirectories; set --workers");
-        record("workers", Err(detail));
+        record("workers", Err(CheckError::NoWorkers(workers.to_owned())));
     }
     for path in paths {
         let result = check_worker(&path).await;
@@ -103,28 +129,27 @@ fn needs_compose() -> bool {
 
 async fn check_compose(
     engine: Option<&DockerEngine>,
-) -> Vec<(&'static str, Result<String, String>)> {
+) -> Vec<(&'static str, Result<String, CheckError>)> {
     let mut results =
         vec![("Compose", check_compose_version()), ("Compose builds", check_builder())];
     if let Some(engine) = engine {
-        let probed = relays::probe(engine).await.map_err(|error| error.to_string());
+        let probed = relays::probe(engine).await.map_err(CheckError::from);
         results.push(("Compose networks", probed.map(|()| "reachable through a relay".into())));
     }
     results
 }
 
-fn check_compose_version() -> Result<String, String> {
-    let mut compose = compose_command().map_err(|error| error.to_string())?;
+fn check_compose_version() -> Result<String, CheckError> {
+    let mut compose = compose_command()?;
     let version = output_of(compose.args(["version", "--short"])).unwrap_or_default();
     if version.starts_with("1.") {
-        return Err(format!("{version} is too old; install Docker Compose 2 or newer"));
+        return Err(CheckError::OldCompose { version });
     }
     Ok(version)
 }
 
-fn check_builder() -> Result<String, String> {
-    output_of(Command::new("docker").arg("--version"))
-        .ok_or("`docker` is not on the PATH; install the Docker CLI")?;
+fn check_builder() -> Result<String, CheckError> {
+    output_of(Command::new("docker").arg("--version")).ok_or(CheckError::NoDockerCli)?;
     Ok(match output_of(Command::new("docker").args(["buildx", "version"])) {
         Some(_) => "with Buildx".into(),
         None => "without Buildx; install it if a Dockerfile needs BuildKit".into(),
@@ -137,39 +162,41 @@ fn output_of(command: &mut Command) -> Option<String> {
     Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-async fn check_ports(engine: &DockerEngine) -> Result<String, String> {
+async fn check_ports(engine: &DockerEngine) -> Result<String, CheckError> {
     match engine.probe_ports().await {
         Ok(true) => Ok("reachable on 127.0.0.1".into()),
         Ok(false) => Ok("not tested without a server image; run `ackproof images`".into()),
-        Err(error) => Err(error.to_string()),
+        Err(error) => Err(error.into()),
     }
 }
 
 /// Describes how the worker of a manifest is obtained, or why it is unavailable.
-async fn check_worker(path: &Path) -> Result<String, String> {
-    let manifest = manifest::load(path).map_err(|problems| {
-        format!("{}; run `validate`", format_count(problems.len() as u64, "problem"))
-    })?;
+async fn check_worker(path: &Path) -> Result<String, CheckError> {
+    let manifest = manifest::load(path)
+        .map_err(|problems| CheckError::InvalidManifest { problems: problems.len() })?;
     let Some(toolchain) = &manifest.toolchain else {
         let image = manifest.image.as_deref().unwrap_or_default();
         return Ok(format!("image {image}, pulled if missing"));
     };
     let unusable = match cache::installed::find(&manifest, path.parent().unwrap_or(path)).await {
         Ok(Some(executable)) => return Ok(format!("installed at {}", executable.display())),
-        Ok(None) => String::new(),
-        Err(error) => format!("{error}; "),
+        Ok(None) => None,
+        Err(error) => Some(error),
     };
-    match probe_toolchain(toolchain, &manifest.name).await {
-        Ok(version) => Ok(format!("{unusable}toolchain {version}")),
-        Err(error) => Err(format!("{unusable}{error}")),
+    match (unusable, probe_toolchain(toolchain, &manifest.name).await) {
+        (None, probed) => Ok(format!("toolchain {}", probed?)),
+        (Some(installed), Ok(version)) => Ok(format!("{installed}; toolchain {version}")),
+        (Some(installed), Err(toolchain)) => {
+            Err(CheckError::UnusableWorker { installed, toolchain })
+        }
     }
 }
 
 /// Passes if the directory is writable or can be created.
-fn check_writable(dir: &Path) -> Result<String, String> {
+fn check_writable(dir: &Path) -> Result<String, CheckError> {
     let nearest = dir.ancestors().find(|path| path.exists()).unwrap_or(Path::new("."));
     if nearest.is_dir() && access(nearest, AccessFlags::W_OK | AccessFlags::X_OK).is_ok() {
         return Ok(dir.display().to_string());
     }
-    Err(format!("{} is not a writable directory", dir.display()))
+    Err(CheckError::NotWritable(dir.to_owned()))
 }

@@ -136,9 +136,21 @@ fn copy_part(part: &RunPart, out: &Path) -> io::Result<()> {
     Ok(())
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("{}", output::format_list("duplicate cells", .0))]
+struct DuplicateCells(Vec<DuplicateCell>);
+
+#[derive(Debug, thiserror::Error)]
+#[error("{id} is in both {} and {}", .first.display(), .second.display())]
+struct DuplicateCell {
+    id: String,
+    first: PathBuf,
+    second: PathBuf,
+}
+
 /// A cell may appear again only as the rerun of a failed or inconclusive result, or in another
 /// shard of `try`.
-fn reject_duplicate_cells(parts: &[RunPart]) -> Result<(), String> {
+fn reject_duplicate_cells(parts: &[RunPart]) -> Result<(), DuplicateCells> {
     let mut first_seen: BTreeMap<&str, (&RunPart, &Cell, Outcome)> = BTreeMap::new();
     let mut duplicates = Vec::new();
     let mut part_names = BTreeSet::new();
@@ -152,14 +164,10 @@ fn reject_duplicate_cells(parts: &[RunPart]) -> Result<(), String> {
             let can_rerun = matches!(outcome, Outcome::Fail | Outcome::Inconclusive);
             let is_rerun = can_rerun && first_cell == cell;
             if is_repeated_part || !(is_rerun || combine::may_overlap(first_part, part)) {
-                let first = first_part.dir.display();
-                let second = part.dir.display();
-                duplicates.push(format!("{} is in both {first} and {second}", cell.id));
+                let (first, second) = (first_part.dir.clone(), part.dir.clone());
+                duplicates.push(DuplicateCell { id: cell.id.clone(), first, second });
             }
         }
     }
-    if duplicates.is_empty() {
-        return Ok(());
-    }
-    Err(output::format_list("duplicate cells", &duplicates))
+    if duplicates.is_empty() { Ok(()) } else { Err(DuplicateCells(duplicates)) }
 }

@@ -101,7 +101,7 @@ pub(crate) fn report_invalid_variables(problems: &[String]) -> u8 {
 }
 
 /// A heading with the number of entries, followed by the first of them.
-pub(super) fn format_list(heading: &str, entries: &[String]) -> String {
+pub(super) fn format_list(heading: &str, entries: &[impl Display]) -> String {
     const MAX_LISTED: usize = 40;
     let mut lines = vec![format!("{heading} ({} found)", entries.len())];
     lines.extend(entries.iter().take(MAX_LISTED).map(|entry| format!("  {entry}")));

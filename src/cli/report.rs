@@ -1,6 +1,7 @@
 //! `ackproof report`: writes or compares conformance documents, or merges runs. A new document
 //! contains only verdicts that were recomputed from the evidence.
 
+use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
@@ -11,15 +12,18 @@ use crate::drivers::pipeline::directory_lock::DirectoryLock;
 use crate::drivers::pipeline::output_files;
 use crate::names::{Outcome, serialized_name};
 use crate::reports::conformance::coverage::Coverage;
-use crate::reports::conformance::file::{ConformanceFile, comparison_table};
+use crate::reports::conformance::file::{ConformanceFile, ParseError, comparison_table};
 use crate::reports::conformance::profile_result::ProfileResult;
 use crate::reports::conformance::standings::{Assessment, Standing};
-use crate::reports::conformance::{CONFORMANCE_FILE, Conformance, Implementation, LevelCounts};
+use crate::reports::conformance::{
+    CONFORMANCE_FILE, Conformance, Implementation, ImplementationError, LevelCounts,
+};
 use crate::reports::html::conformance::{CONFORMANCE_PAGE, ConformancePage};
 use crate::reports::{checksum, write_atomically};
+use crate::saved::EvidenceError;
 use crate::saved::parts::{SavedRun, fingerprints};
-use crate::suite::parse::parse_document;
-use crate::user_file::{self, FileKind};
+use crate::suite::parse::{DocumentError, SerializeError, parse_document};
+use crate::user_file::{self, FileKind, ReadError};
 use crate::verdict::RunReport;
 
 #[derive(Debug, Subcommand)]
@@ -51,6 +55,29 @@ pub(crate) enum ReportCommand {
     },
 }
 
+#[derive(Debug, thiserror::Error)]
+enum ReportError {
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    #[error("{}: {}", .0.display(), .1)]
+    MalformedImplementation(PathBuf, DocumentError),
+    #[error("{}: {}", .0.display(), .1)]
+    InvalidImplementation(PathBuf, ImplementationError),
+    #[error("{}: {}", .0.display(), .1)]
+    InvalidDocument(PathBuf, ParseError),
+    #[error("cannot judge: {0}")]
+    Judge(#[from] EvidenceError),
+    #[error(
+        "cannot judge: {}",
+        output::format_list("damaged evidence; rerun these cells and merge the results", .cells)
+    )]
+    DamagedEvidence { cells: Vec<String> },
+    #[error(transparent)]
+    Serialize(#[from] SerializeError),
+    #[error("cannot write {name}: {error}")]
+    Write { name: &'static str, error: io::Error },
+}
+
 /// Runs the subcommand and returns the exit code.
 pub(crate) fn report(command: &ReportCommand) -> u8 {
     let result = match command {
@@ -67,19 +94,18 @@ pub(crate) fn report(command: &ReportCommand) -> u8 {
 }
 
 /// Writes `conformance.yaml` into the run's directory, and returns a summary.
-fn write_conformance(dir: &Path, implementation_file: &Path) -> Result<String, String> {
-    let with_path = |reason: String| format!("{}: {reason}", implementation_file.display());
-    let text = user_file::read_text(implementation_file, FileKind::CONFORMANCE)
-        .map_err(|e| e.to_string())?;
-    let implementation: Implementation =
-        parse_document(&text).map_err(|error| with_path(error.to_string()))?;
-    implementation.validate().map_err(with_path)?;
-    let _lock = DirectoryLock::acquire(dir).map_err(|e| format!("cannot judge: {e}"))?;
-    let run = SavedRun::load(dir).map_err(|e| format!("cannot judge: {e}"))?;
+fn write_conformance(dir: &Path, implementation_file: &Path) -> Result<String, ReportError> {
+    let text = user_file::read_text(implementation_file, FileKind::CONFORMANCE)?;
+    let implementation: Implementation = parse_document(&text)
+        .map_err(|error| ReportError::MalformedImplementation(implementation_file.into(), error))?;
+    implementation
+        .validate()
+        .map_err(|error| ReportError::InvalidImplementation(implementation_file.into(), error))?;
+    let _lock = DirectoryLock::acquire(dir)?;
+    let run = SavedRun::load(dir)?;
     let damaged = run.damaged_cells();
     if !damaged.is_empty() {
-        let heading = "cannot judge: damaged evidence; rerun these cells and merge the results";
-        return Err(output::format_list(heading, &damaged));
+        return Err(ReportError::DamagedEvidence { cells: damaged });
     }
     let file = conformance_file(&run, &run.report, implementation);
     let unofficial = file.coverage.clone().unwrap_or_default().unofficial;
@@ -91,7 +117,7 @@ fn write_conformance(dir: &Path, implementation_file: &Path) -> Result<String, S
     for (name, text) in &documents {
         output_files::check_writable(dir, name)
             .and_then(|()| write_atomically(dir, name, text))
-            .map_err(|e| format!("cannot write {name}: {e}"))?;
+            .map_err(|error| ReportError::Write { name, error })?;
     }
     // A conformance profile covers only a part of each level, so their results say nothing new.
     let mut lines = if file.profile_results.is_empty() { level_summary(&file) } else { Vec::new() };
@@ -168,8 +194,8 @@ pub fn conformance_results(
     dir: &Path,
     report: &RunReport,
     implementation: Implementation,
-) -> Result<Conformance, String> {
-    let run = SavedRun::load(dir).map_err(|e| e.to_string())?;
+) -> Result<Conformance, EvidenceError> {
+    let run = SavedRun::load(dir)?;
     Ok(conformance_file(&run, report, implementation).results)
 }
 
@@ -183,11 +209,12 @@ pub(super) fn conformance_file(
     ConformanceFile::from_report(report, &scenarios, &run.plan_sha256(), revision, implementation)
 }
 
-fn compare_documents(paths: &[PathBuf]) -> Result<String, String> {
+fn compare_documents(paths: &[PathBuf]) -> Result<String, ReportError> {
     let mut documents = Vec::new();
     for path in paths {
-        let text = user_file::read_text(path, FileKind::CONFORMANCE).map_err(|e| e.to_string())?;
-        let file = ConformanceFile::parse(&text).map_err(|e| format!("{}: {e}", path.display()))?;
+        let text = user_file::read_text(path, FileKind::CONFORMANCE)?;
+        let file = ConformanceFile::parse(&text)
+            .map_err(|error| ReportError::InvalidDocument(path.clone(), error))?;
         documents.push(file);
     }
     Ok(comparison_table(&documents))

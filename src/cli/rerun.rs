@@ -16,6 +16,7 @@ use crate::drivers::planning::{RunnablePlan, client_pins, secrets};
 use crate::names::Outcome;
 use crate::plan::{Plan, Unit, ignored_options};
 use crate::saved::EvidenceError;
+use crate::saved::combine::MergeError;
 use crate::saved::parts::SavedRun;
 use crate::suite::Problem;
 use crate::suite::manifest::WorkerManifest;
@@ -89,16 +90,24 @@ pub(super) async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> Re
     Ok(code)
 }
 
+#[derive(Debug, thiserror::Error)]
+enum RestoreError {
+    #[error(transparent)]
+    Merge(#[from] MergeError),
+    #[error(
+        "the service's arguments, messages and `env` are not saved with a run, and the suite of \
+         `{}` is missing or has other ones; restore it, and rerun from the same directory",
+        shell_line(.command)
+    )]
+    MissingInputs { command: Vec<String> },
+}
+
 /// The saved plan of these cells, with the messages and variables that only the suites have.
-fn complete_plan(earlier: &SavedRun, cells: &BTreeSet<String>) -> Result<Plan, String> {
-    let mut plan = earlier.plan_for(cells).map_err(|error| error.to_string())?;
+fn complete_plan(earlier: &SavedRun, cells: &BTreeSet<String>) -> Result<Plan, RestoreError> {
+    let mut plan = earlier.plan_for(cells)?;
     let command = &earlier.report.run.command;
     if !secrets::restore_inputs(&mut plan, || Suites::load(&suite_paths(command), None).loaded) {
-        return Err(format!(
-            "the service's arguments, messages and `env` are not saved with a run, and the suite \
-             of `{}` is missing or has other ones; restore it, and rerun from the same directory",
-            shell_line(command)
-        ));
+        return Err(RestoreError::MissingInputs { command: command.clone() });
     }
     Ok(secrets::externalize(plan))
 }

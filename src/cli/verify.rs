@@ -13,12 +13,13 @@ use super::exit;
 use super::output::{self, format_list};
 use crate::drivers::pipeline::output_dir;
 use crate::reports::conformance::CONFORMANCE_FILE;
-use crate::reports::conformance::file::ConformanceFile;
+use crate::reports::conformance::file::{ConformanceFile, ParseError};
 use crate::reports::json::{self, Document};
 use crate::reports::{JSON_FILE, early_end_reason};
 use crate::saved::limit::SizeLimit;
-use crate::saved::parse_versioned;
 use crate::saved::parts::SavedRun;
+use crate::saved::{EvidenceError, parse_versioned};
+use crate::suite::parse::SerializeError;
 use crate::verdict::{REPORT_VERSION, REVISION};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -73,7 +74,7 @@ fn check_conformance_in(dir: &Path, rejudged: &RejudgedRun) -> Differences {
     }
     match StoredDocument::read(&path) {
         Ok(stored) => stored.check(rejudged),
-        Err(error) => Differences { edits: vec![error], results: Vec::new() },
+        Err(error) => Differences { edits: vec![error.to_string()], results: Vec::new() },
     }
 }
 
@@ -125,22 +126,32 @@ enum Content {
     Conformance(Box<ConformanceFile>),
 }
 
+#[derive(Debug, thiserror::Error)]
+pub(super) enum StoredDocumentError {
+    #[error(transparent)]
+    Evidence(#[from] EvidenceError),
+    #[error(transparent)]
+    Conformance(#[from] ParseError),
+    #[error(transparent)]
+    CanonicalYaml(#[from] SerializeError),
+    #[error(transparent)]
+    CanonicalJson(#[from] std::io::Error),
+}
+
 impl StoredDocument {
-    pub(super) fn read(path: &Path) -> Result<Self, String> {
+    pub(super) fn read(path: &Path) -> Result<Self, StoredDocumentError> {
         let is_yaml = path.extension().is_some_and(|suffix| suffix == "yaml");
         let text = if is_yaml {
-            SizeLimit::CONFORMANCE.read_text(path)
+            SizeLimit::CONFORMANCE.read_text(path)?
         } else {
-            SizeLimit::REPORT.read_json_text(path)
+            SizeLimit::REPORT.read_json_text(path)?
         };
-        let text = text.map_err(|e| e.to_string())?;
         let (canonical, content) = if is_yaml {
             let file = ConformanceFile::parse(&text)?;
             (file.to_yaml()?, Content::Conformance(Box::new(file)))
         } else {
-            let report: Document =
-                parse_versioned(path, &text, REPORT_VERSION).map_err(|e| e.to_string())?;
-            let canonical = json::to_pretty_string(&report).map_err(|e| e.to_string())?;
+            let report: Document = parse_versioned(path, &text, REPORT_VERSION)?;
+            let canonical = json::to_pretty_string(&report)?;
             (canonical, Content::Report(Box::new(report)))
         };
         Ok(Self { content, is_canonical: text == canonical })
@@ -163,14 +174,18 @@ impl StoredDocument {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RootHash(String);
 
-impl std::str::FromStr for RootHash {
-    type Err = String;
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("expected 64 hexadecimal digits; copy the root hash from the run's output")]
+pub(crate) struct InvalidRootHash;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl std::str::FromStr for RootHash {
+    type Err = InvalidRootHash;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
         if text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return Ok(Self(text.to_ascii_lowercase()));
         }
-        Err("expected 64 hexadecimal digits; copy the root hash from the run's output".into())
+        Err(InvalidRootHash)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::ops::Range;
+use std::str::FromStr;
 
 use sha2::{Digest, Sha256};
 
@@ -19,26 +20,48 @@ pub(crate) struct Shard {
     count: u64,
 }
 
-impl Shard {
-    pub(crate) fn parse(text: &str) -> Result<Self, Problem> {
-        let problem = |span: Range<usize>, message: &str| {
-            let help = "use `1/5` for the first of five shards, `2/5` for the second".to_owned();
-            Problem::at(Rule::BadOption, FLAG, text, span, ProblemDetails::new(message).help(help))
-        };
+/// Each variant has the byte range of the mistake.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ParseShardError {
+    #[error("invalid shard: expected I/N")]
+    MissingSlash(Range<usize>),
+    #[error("expected a number")]
+    NotANumber(Range<usize>),
+    #[error("the shard index and count must be at least 1")]
+    Zero(Range<usize>),
+    #[error("the shard index exceeds the shard count")]
+    IndexTooLarge(Range<usize>),
+}
+
+impl FromStr for Shard {
+    type Err = ParseShardError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
         let parse_number = |span: Range<usize>| match text[span.clone()].parse::<u32>() {
-            Ok(0) => Err(problem(span, "the shard index and count must be at least 1")),
+            Ok(0) => Err(ParseShardError::Zero(span)),
             Ok(number) => Ok(u64::from(number)),
-            Err(_) => Err(problem(span, "expected a number")),
+            Err(_) => Err(ParseShardError::NotANumber(span)),
         };
-        let Some(slash) = text.find('/') else {
-            return Err(problem(0..text.len(), "invalid shard: expected I/N"));
-        };
+        let slash = text.find('/').ok_or(ParseShardError::MissingSlash(0..text.len()))?;
         let count = parse_number(slash + 1..text.len())?;
         let index = parse_number(0..slash)?;
         if index > count {
-            return Err(problem(0..slash, "the shard index exceeds the shard count"));
+            return Err(ParseShardError::IndexTooLarge(0..slash));
         }
         Ok(Self { index, count })
+    }
+}
+
+impl Shard {
+    /// Like `from_str`, but the error points at the mistake in the text.
+    pub(crate) fn parse(text: &str) -> Result<Self, Problem> {
+        use ParseShardError::{IndexTooLarge, MissingSlash, NotANumber, Zero};
+        Self::from_str(text).map_err(|error| {
+            let help = "use `1/5` for the first of five shards, `2/5` for the second".to_owned();
+            let details = ProblemDetails::new(error.to_string()).help(help);
+            let (MissingSlash(span) | NotANumber(span) | Zero(span) | IndexTooLarge(span)) = error;
+            Problem::at(Rule::BadOption, FLAG, text, span, details)
+        })
     }
 
     /// Depends only on the cell's id, so that a new scenario moves no other cell to another shard.

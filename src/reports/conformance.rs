@@ -121,18 +121,28 @@ pub struct Evidence {
     pub histories: BTreeMap<String, String>,
 }
 
+#[derive(Debug, thiserror::Error)]
+pub enum ImplementationError {
+    #[error("organization, project and contact must not be empty")]
+    EmptyField,
+    #[error("invalid url `{0}`: expected an http:// or https:// URL")]
+    InvalidUrl(String),
+    #[error("invalid version `{0}`: expected a release, such as 1.2.0")]
+    InvalidVersion(String),
+}
+
 impl Implementation {
     /// Checks that the description lets others find the tested release.
-    pub fn validate(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), ImplementationError> {
         let Self { organization, project, url, version, contact } = self;
         if [organization, project, contact].iter().any(|field| field.trim().is_empty()) {
-            return Err("organization, project and contact must not be empty".to_owned());
+            return Err(ImplementationError::EmptyField);
         }
         if !url.starts_with("https://") && !url.starts_with("http://") {
-            return Err(format!("invalid url `{url}`: expected an http:// or https:// URL"));
+            return Err(ImplementationError::InvalidUrl(url.clone()));
         }
         if !version.contains(|c: char| c.is_ascii_digit()) {
-            return Err(format!("invalid version `{version}`: expected a release, such as 1.2.0"));
+            return Err(ImplementationError::InvalidVersion(version.clone()));
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process;
 
 use clap::Command;
-use serde_json::Value;
+use serde::Deserialize;
 
 use super::merge::Selection;
 use super::settings::Setting;
@@ -33,9 +33,12 @@ pub(in crate::cli) fn refusal(parser: &Command, path: &Path) -> Option<Problem> 
     let selection = Selection::new(parser, SUBCOMMAND, &settings);
     let definition = parser.find_subcommand(SUBCOMMAND)?.clone().no_binary_name(true);
     let matches = definition.try_get_matches_from(selection.arguments(&[])).ok()?;
-    let outcome = try_command::check(&matches).map_err(|error| describe(&*error));
+    let error = try_command::check(&matches).err()?;
     // Paths are relative to where `try` starts: here with `--file`, or else beside the file.
-    let message = outcome.or_else(|error| check_beside(path).unwrap_or(Err(error))).err()?;
+    let message = match check_beside(path) {
+        Some(result) => result.err()?.message,
+        None => describe(&*error),
+    };
     let mut settings = selection.settings.iter();
     let cause = settings.find(|setting| Origin::of(setting, &source).is_mentioned_in(&message));
     let location = cause.map_or_else(YamlPath::default, |setting| setting.path.clone());
@@ -69,9 +72,16 @@ fn describe(error: &(dyn Error + 'static)) -> String {
     }
 }
 
+/// A line of `validate --message-format=json`.
+#[derive(Deserialize)]
+struct ReportedProblem {
+    severity: String,
+    message: String,
+}
+
 /// Checks the file from its own directory. `None` if that is the current one. This takes another
 /// process, because Compose files and schemas are cached by their relative paths.
-fn check_beside(path: &Path) -> Option<Result<(), String>> {
+fn check_beside(path: &Path) -> Option<Result<(), ReportedProblem>> {
     let dir = path.parent()?.canonicalize().ok()?;
     if dir == Path::new(".").canonicalize().ok()? {
         return None;
@@ -82,7 +92,7 @@ fn check_beside(path: &Path) -> Option<Result<(), String>> {
     if output.status.success() {
         return Some(Ok(()));
     }
-    let problems = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
-    let problem = problems.map_while(Result::ok).find(|problem| problem["severity"] == "error")?;
-    Some(Err(problem["message"].as_str()?.to_owned()))
+    let problems =
+        serde_json::Deserializer::from_slice(&output.stdout).into_iter::<ReportedProblem>();
+    problems.map_while(Result::ok).find(|problem| problem.severity == "error").map(Err)
 }

@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use super::tests::{parse, plan_against, subject_and_reference};
+use crate::cli::option_error::OptionError;
 use crate::drivers::service::ServiceTest;
 use crate::names::BrokerKind;
 
-fn on_cluster(dir: &Path, broker: BrokerKind, options: &str) -> Result<ServiceTest, String> {
+fn on_cluster(dir: &Path, broker: BrokerKind, options: &str) -> Result<ServiceTest, OptionError> {
     let file = format!("fixtures/clusters/{broker}.yaml");
     parse(dir, &format!("--cluster {file} --message {{event}} {options} -- true"))
 }
@@ -47,8 +48,10 @@ fn fixed_names_and_contradictions_are_refused() {
         (BrokerKind::Kafka, "--pin kafka=4.1.2", "remove --pin kafka=4.1.2"),
         (BrokerKind::Pulsar, "--retry-topic {topic}-later", "delayedDeliveryTickTimeMillis"),
     ] {
-        let checked = on_cluster(dir.path(), broker, options).and_then(|test| Ok(test.check()?));
-        let error = checked.expect_err(options);
+        let error = match on_cluster(dir.path(), broker, options) {
+            Ok(test) => test.check().expect_err(options).to_string(),
+            Err(error) => error.to_string(),
+        };
         assert!(error.starts_with("--cluster ") && error.contains(expected), "{error}");
     }
 }

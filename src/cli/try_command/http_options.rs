@@ -7,9 +7,9 @@ use clap::Args;
 
 use crate::suite::endpoint::{EndpointSpec, RouteResponse};
 use crate::suite::program::ProgramSpec;
-use crate::user_file::{self, FileKind};
+use crate::user_file::{self, FileKind, ReadProblem};
 
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum HttpOptionError {
     #[error("invalid {option}: start it with the endpoint's name and `=`")]
     MissingName { option: &'static str },
@@ -25,7 +25,13 @@ pub(crate) enum HttpOptionError {
     )]
     InvalidResponse,
     #[error("cannot read the body `{}` of --http-response: {problem}", .path.escape_debug())]
-    UnreadableBody { path: String, problem: String },
+    UnreadableBody { path: String, problem: ReadProblem },
+    #[error(
+        "cannot read the body `{}` of --http-response: no such file; write `@@` if the body \
+         itself starts with `@`",
+        .path.escape_debug()
+    )]
+    MissingBody { path: String },
 }
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
@@ -123,17 +129,17 @@ fn resolve_body(text: &str) -> Result<String, HttpOptionError> {
     match text.trim_start().strip_prefix('@') {
         None => Ok(text.to_owned()),
         Some(literal) if literal.starts_with('@') => Ok(literal.to_owned()),
-        Some(path) => read_body(Path::new(path))
-            .map_err(|problem| HttpOptionError::UnreadableBody { path: path.to_owned(), problem }),
+        Some(path) => read_body(path),
     }
 }
 
-fn read_body(path: &Path) -> Result<String, String> {
-    user_file::read_text(path, FileKind::RESPONSE_BODY).map_err(|error| {
+fn read_body(path: &str) -> Result<String, HttpOptionError> {
+    user_file::read_text(Path::new(path), FileKind::RESPONSE_BODY).map_err(|error| {
+        let path = path.to_owned();
         if error.problem.is_not_found() {
-            String::from("no such file; write `@@` if the body itself starts with `@`")
+            HttpOptionError::MissingBody { path }
         } else {
-            error.problem.to_string()
+            HttpOptionError::UnreadableBody { path, problem: error.problem }
         }
     })
 }
@@ -167,10 +173,10 @@ mod tests {
         let file = tempfile::NamedTempFile::new().expect("a file");
         let body = format!("@{}", file.path().display());
         std::fs::write(&file, "{}\n").expect("written");
-        assert_eq!(resolve_body(&body).as_deref(), Ok("{}\n"));
+        assert_eq!(resolve_body(&body).expect("a body"), "{}\n");
         std::fs::write(&file, "a".repeat(17 << 10)).expect("written");
         assert!(resolve_body(&body).expect_err("too large").to_string().contains("16 KiB"));
-        assert_eq!(resolve_body("@@a").as_deref(), Ok("@a"));
+        assert_eq!(resolve_body("@@a").expect("a body"), "@a");
     }
 
     #[test]

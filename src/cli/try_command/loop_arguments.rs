@@ -16,7 +16,7 @@ pub(crate) struct LoopArguments {
     #[arg(long, conflicts_with = "list")]
     pub(crate) watch: bool,
     /// Run one of N shards of the scenarios. `ackproof report merge` joins their results.
-    #[arg(long, value_name = "I/N", value_parser = parse_shard)]
+    #[arg(long, value_name = "I/N")]
     #[arg(conflicts_with_all = ["last_failed", "watch", "list"])]
     pub(super) shard: Option<Shard>,
     /// Fail only for what this old version does right: another checkout, `image=IMAGE`, a server
@@ -28,8 +28,4 @@ pub(crate) struct LoopArguments {
     pub(super) accept: Vec<String>,
     #[command(flatten)]
     pub(super) servers: ServerOptions,
-}
-
-fn parse_shard(text: &str) -> Result<Shard, String> {
-    Shard::parse(text).map_err(|problem| problem.message.to_string())
 }

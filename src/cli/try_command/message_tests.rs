@@ -1,5 +1,6 @@
 //! Follows topics and set-up messages from the options to the items that the producer gets.
 
+use std::error::Error;
 use std::path::Path;
 
 use base64::Engine as _;
@@ -15,7 +16,7 @@ const AVRO: &str = "fixtures/testdata/message-schemas/order.avsc";
 const TWO_TOPICS: &str = r#"{"topic": "orders", "value": "order {event}"}
     {"topic": "refunds", "value": "refund {event}"}"#;
 
-fn plan(dir: &Path, files: &[(&str, &str)], options: &str) -> Result<Plan, String> {
+fn plan(dir: &Path, files: &[(&str, &str)], options: &str) -> Result<Plan, Box<dyn Error>> {
     for (name, text) in files {
         std::fs::write(dir.join(name), text).expect("a file");
     }
@@ -76,7 +77,7 @@ fn mistakes_in_topics_and_set_up_messages_are_refused() {
         (r#"{"value": "{uuid}"}"#, "--message {event} --setup DIR/s", "cannot have `{uuid}`"),
         (r#"{"key": "k"}"#, "--message {event} --setup DIR/s", "message 1 has no value"),
     ] {
-        let error = plan(dir.path(), &[("s", file)], options).expect_err("refused");
+        let error = plan(dir.path(), &[("s", file)], options).expect_err("refused").to_string();
         assert!(error.contains(expected), "{error}");
     }
 }
@@ -95,7 +96,7 @@ fn an_encoded_sample_is_decoded_and_gets_a_traceable_id() {
 }
 
 /// The price that the service gets for the first of these samples.
-fn first_price(prices: &[&str], options: &str) -> Result<String, String> {
+fn first_price(prices: &[&str], options: &str) -> Result<String, Box<dyn Error>> {
     let dir = tempfile::tempdir().expect("a directory");
     let line = |(id, price)| format!(r#"{{"id": "a{id}", "cents": 1, "price": "{price}"}}"#);
     let lines: Vec<String> = prices.iter().enumerate().map(line).collect();
@@ -103,7 +104,7 @@ fn first_price(prices: &[&str], options: &str) -> Result<String, String> {
     let unit = loaded(&plan(dir.path(), &[("s", lines.join("\n").as_str())], &options)?.units[0]);
     let payload = STANDARD.decode(&workload::work_items(&unit, None)[0].payload).expect("Base64");
     let schema = MessageSchema::read(AVRO, &[]).expect("a schema");
-    let encoded = schema.encode(&payload, None).map_err(|error| error.to_string())?;
+    let encoded = schema.encode(&payload, None)?;
     let json = schema.decode(&encoded, false).expect("its own encoding");
     let value: serde_json::Value = serde_json::from_str(&json).expect("JSON");
     Ok(value["price"].as_str().expect("a price").to_owned())
@@ -111,12 +112,12 @@ fn first_price(prices: &[&str], options: &str) -> Result<String, String> {
 
 #[test]
 fn the_encoding_of_decimals_is_decided_once_for_a_file() {
-    assert_eq!(first_price(&["12", "N%"], "").as_deref(), Ok("125.94"));
-    assert_eq!(first_price(&["12", "7.25"], "").as_deref(), Ok("12.00"));
-    assert_eq!(first_price(&["09"], "--avro-decimals bytes").as_deref(), Ok("123.45"));
-    assert_eq!(first_price(&["09"], "--avro-decimals digits").as_deref(), Ok("9.00"));
+    assert_eq!(first_price(&["12", "N%"], "").expect("a price"), "125.94");
+    assert_eq!(first_price(&["12", "7.25"], "").expect("a price"), "12.00");
+    assert_eq!(first_price(&["09"], "--avro-decimals bytes").expect("a price"), "123.45");
+    assert_eq!(first_price(&["09"], "--avro-decimals digits").expect("a price"), "9.00");
     for prices in [["12", "13"], ["7.25", "N%"], ["7,25", "N/A"]] {
-        let error = first_price(&prices, "").expect_err("a question");
+        let error = first_price(&prices, "").expect_err("a question").to_string();
         assert!(error.contains("`price` may be") && error.contains("--avro-decimals"), "{error}");
     }
 }
@@ -137,7 +138,7 @@ fn mistakes_with_schemas_are_refused_before_anything_is_written() {
         (format!("{valid} --registry http://a:PRIVATE@localhost"), "write its password as"),
         (format!("{valid} --env URL={{registry}}"), "unknown placeholder `{registry}`"),
     ] {
-        let error = plan(dir.path(), &[], &options).expect_err("refused");
+        let error = plan(dir.path(), &[], &options).expect_err("refused").to_string();
         assert!(error.contains(expected) && !dir.path().join("try").exists(), "{error}");
     }
 }

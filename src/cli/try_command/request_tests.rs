@@ -70,7 +70,7 @@ fn a_wrong_request_is_refused_with_the_name_of_its_option() {
         ("--request-header a=b", "--request-header needs --request"),
     ] {
         let line = format!("--broker kafka --message {{event}} {options} -- true");
-        let error = parse(dir.path(), &line).expect_err("refused");
+        let error = parse(dir.path(), &line).expect_err("refused").to_string();
         assert!(error.contains(expected), "{error}");
     }
 }

@@ -10,8 +10,10 @@ use proptest::test_runner::RngSeed;
 use serde_json::json;
 
 use super::tests::parse;
+use crate::cli::option_error::OptionError;
 use crate::drivers::chaos::ChaosTest;
 use crate::drivers::chaos::suite::{ChaosSuite, Subject};
+use crate::drivers::messages::export::error::ExportError;
 use crate::drivers::messages::export::event_id::{IdSummary, replace_ids};
 use crate::drivers::messages::export::{self, Content, Format};
 use crate::drivers::service::ServiceTest;
@@ -23,7 +25,7 @@ use crate::workers::protocol::WorkItem;
 
 const KCAT: &str = r#"{"topic":"orders","partition":0,"offset":5,"tstype":"create","ts":1,"#;
 
-fn describe(dir: &Path, file: &[u8], options: &str) -> Result<ServiceTest, String> {
+fn describe(dir: &Path, file: &[u8], options: &str) -> Result<ServiceTest, OptionError> {
     std::fs::write(dir.join("samples"), file).expect("a file");
     let broker = if options.contains("--broker") { "" } else { "--broker kafka" };
     parse(dir, &format!("{broker} --samples DIR/samples {options} -- true"))
@@ -51,13 +53,12 @@ fn is_tombstone(item: &WorkItem) -> bool {
 }
 
 /// The format, and each message as `headers|key|value`.
-fn read(file: &str, forced: Option<Format>) -> Result<(Format, Vec<String>), String> {
+fn read(file: &str, forced: Option<Format>) -> Result<(Format, Vec<String>), ExportError> {
     let show = |content: &Content| match content {
         Content::Text(text) => text.clone(),
         other => format!("{other:?}"),
     };
-    let export =
-        export::read(file.as_bytes(), forced).map_err(|error| error.describe("--samples"))?;
+    let export = export::read(file.as_bytes(), forced)?;
     let mut messages = Vec::new();
     for message in &export.messages {
         let header = |(name, value): &(String, Content)| format!("{name}={};", show(value));
@@ -156,7 +157,7 @@ fn an_unclear_or_lossy_file_is_refused() {
         (format!(r#"{rpk}"value_size":1}}"#).as_str(), "--meta-only"),
         (format!(r#"{KCAT}"payload":{{}},"value_schema_id":1}}"#).as_str(), "without `-s`"),
     ] {
-        let error = read(file, None).expect_err(file);
+        let error = read(file, None).expect_err(file).describe("--samples");
         assert!(error.contains(expected), "{error}");
     }
     let (_, messages) = read(r#"{"value":1}"#, Some(Format::Lines)).expect("a message");
@@ -205,7 +206,8 @@ fn samples_that_cannot_be_published_are_refused() {
         ("null", "--producer true", "tombstone"),
         ("null", "--workers python", "--workers rust"),
     ] {
-        let error = describe(dir.path(), file.as_bytes(), options).expect_err("refused");
+        let error =
+            describe(dir.path(), file.as_bytes(), options).expect_err("refused").to_string();
         assert!(error.contains(expected), "{error}");
     }
 }

@@ -1,28 +1,30 @@
 //! Plans that `try` generates, and the options that it refuses.
 
+use std::error::Error;
 use std::path::Path;
 
 use clap::{Command, FromArgMatches};
 
 use super::*;
 use crate::drivers::pipeline::guide::start_early;
+use crate::drivers::service::PlanError;
 use crate::plan::{Cell, Plan, Unit};
 
-pub(super) fn parse(dir: &Path, line: &str) -> Result<ServiceTest, String> {
+pub(super) fn parse(dir: &Path, line: &str) -> Result<ServiceTest, OptionError> {
     let parser = ServiceOptions::augment_args(TryArguments::augment_args(Command::new("try")));
     let line = format!("try --dir DIR/try {line}").replace("DIR", &dir.to_string_lossy());
     let matches = parser.try_get_matches_from(shlex::split(&line).expect("words")).expect("valid");
     let options = ServiceOptions::from_arg_matches(&matches).expect("valid");
     let arguments = TryArguments::from_arg_matches(&matches).expect("valid");
-    arguments.to_test(&options).map_err(|error| error.to_string())
+    arguments.to_test(&options)
 }
 
-fn draft_plan(dir: &Path, line: &str) -> Result<Plan, String> {
+fn draft_plan(dir: &Path, line: &str) -> Result<Plan, Box<dyn Error>> {
     Ok(parse(dir, line)?.plan_draft()?.plan)
 }
 
 /// The draft plan with `--against OLD --accept payments.note`.
-pub(super) fn plan_against(mut test: ServiceTest, old: &str) -> Result<Plan, String> {
+pub(super) fn plan_against(mut test: ServiceTest, old: &str) -> Result<Plan, PlanError> {
     let arguments = LoopArguments {
         against: vec![old.to_owned()],
         accept: vec![String::from("payments.note")],
@@ -107,7 +109,7 @@ fn a_quick_run_needs_one_workload_and_tests_the_dlq_and_the_redrive() {
     let dir = tempfile::tempdir().expect("a directory");
     let line = |options: &str| format!("--broker kafka --message {{event}} --quick {options}");
     let ids_with = |options: &str| {
-        let listed = parse(dir.path(), &line(options)).and_then(|test| Ok(test.list()?));
+        let listed = parse(dir.path(), &line(options)).expect("a test").list();
         Vec::from_iter(listed.expect("scenarios").into_iter().map(|(id, _)| id))
     };
     let plan = draft_plan(dir.path(), &line("-- true")).expect("a plan");
@@ -176,7 +178,7 @@ fn mistakes_are_refused_before_anything_is_written() {
         ("", "no service given"),
     ] {
         let line = format!("--broker kafka --message {{event}} {line}");
-        let error = draft_plan(dir.path(), &line).expect_err("refused");
+        let error = draft_plan(dir.path(), &line).expect_err("refused").to_string();
         assert!(error.contains(expected) && !dir.path().join("try").exists(), "{error}");
     }
 }
@@ -219,11 +221,7 @@ fn no_option_needs_a_topic_that_can_be_discovered() {
     for broker in BrokerKind::ALL {
         for option in ["--poison bad", "--redrive true", "--relay true", "--only output-refused"] {
             let line = format!("--broker {broker} --message {{event}} {option} -- true");
-            assert_eq!(
-                parse(dir.path(), &line).and_then(|test| Ok(test.check()?)),
-                Ok(()),
-                "{line}"
-            );
+            parse(dir.path(), &line).expect(&line).check().expect(&line);
         }
     }
 }

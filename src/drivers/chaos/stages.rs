@@ -6,9 +6,22 @@ use super::suite::Subject;
 use crate::drivers::generated::traffic::{Property, is_key_shared};
 use crate::drivers::pipeline::serial_runs::SerialRunPlanner;
 use crate::drivers::pipeline::stages::FinishedStages;
+use crate::drivers::service::PlanError;
 use crate::drivers::service::discovery::{Discovery, Repeat, mark_first_runs};
 use crate::drivers::{Error, render_problems, stderr};
 use crate::plan::Plan;
+use crate::suite::Problem;
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum StageError {
+    #[error(transparent)]
+    Discovery(#[from] PlanError),
+    #[error("{}", render_problems(.0))]
+    InvalidSuite(Vec<Problem>),
+    /// The cause has been printed.
+    #[error("the suite was not saved")]
+    NotSaved,
+}
 
 pub(super) struct ServiceStages {
     pub test: ChaosTest,
@@ -20,7 +33,10 @@ pub(super) struct ServiceStages {
 
 impl ServiceStages {
     /// The plan of the whole run, or `None` at its end.
-    pub(super) fn plan_next(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
+    pub(super) fn plan_next(
+        &mut self,
+        finished: &FinishedStages,
+    ) -> Result<Option<Plan>, StageError> {
         let Subject::Service(service) = &mut self.test.suite.subject else { return Ok(None) };
         let has_ended = |plan: &Plan| plan.units.iter().all(|unit| finished.has_unit(&unit.id));
         if finished.plan.units.iter().all(|unit| unit.is_reference()) {
@@ -63,13 +79,13 @@ impl ServiceStages {
         has_grown
     }
 
-    fn plan_again(&self) -> Result<Plan, String> {
+    fn plan_again(&self) -> Result<Plan, StageError> {
         match self.test.save_and_plan() {
             Ok((runnable, _)) => Ok(runnable.plan),
-            Err(Error::Problems(problems)) => Err(render_problems(&problems)),
+            Err(Error::Problems(problems)) => Err(StageError::InvalidSuite(problems)),
             Err(error) => {
                 error.print();
-                Err(String::from("the suite was not saved"))
+                Err(StageError::NotSaved)
             }
         }
     }

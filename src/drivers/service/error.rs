@@ -54,9 +54,3 @@ impl From<PlanError> for crate::drivers::Error {
         Self::Usage(error.to_string())
     }
 }
-
-impl From<PlanError> for String {
-    fn from(error: PlanError) -> Self {
-        error.to_string()
-    }
-}

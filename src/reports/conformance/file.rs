@@ -13,8 +13,16 @@ use super::{Conformance, Implementation, table_with_rows};
 use crate::names::serialized_name;
 use crate::plan::fingerprint::Fingerprints;
 use crate::reports::markdown;
-use crate::suite::parse::{parse_document, to_yaml};
+use crate::suite::parse::{DocumentError, SerializeError, parse_document, to_yaml};
 use crate::verdict::RunReport;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ParseError {
+    #[error(transparent)]
+    Document(#[from] DocumentError),
+    #[error("unknown field `{0}`")]
+    UnknownField(String),
+}
 
 pub(crate) struct ConformanceFile {
     pub(crate) results: Conformance,
@@ -59,37 +67,31 @@ impl ConformanceFile {
         Self { results, coverage: Some(coverage), profile_results, standings }
     }
 
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let results = parse_document(text).map_err(|e| e.to_string())?;
-        let CoverageSection { coverage } = parse_document(text).map_err(|e| e.to_string())?;
-        let ProfileSection { profile_results } = parse_document(text).map_err(|e| e.to_string())?;
-        let StandingsSection { standings } = parse_document(text).map_err(|e| e.to_string())?;
+    pub(crate) fn parse(text: &str) -> Result<Self, ParseError> {
+        let results = parse_document(text)?;
+        let CoverageSection { coverage } = parse_document(text)?;
+        let ProfileSection { profile_results } = parse_document(text)?;
+        let StandingsSection { standings } = parse_document(text)?;
         let file = Self { results, coverage, profile_results, standings };
-        let keys: BTreeMap<String, IgnoredAny> = parse_document(text).map_err(|e| e.to_string())?;
+        let keys: BTreeMap<String, IgnoredAny> = parse_document(text)?;
         let known_fields = file.to_json();
         if let Some(key) = keys.keys().find(|key| known_fields.get(key.as_str()).is_none()) {
-            return Err(format!("unknown field `{key}`"));
+            return Err(ParseError::UnknownField(key.clone()));
         }
         Ok(file)
     }
 
-    pub(crate) fn to_yaml(&self) -> Result<String, String> {
-        let mut text = to_yaml(&self.results).map_err(|e| e.to_string())?;
+    pub(crate) fn to_yaml(&self) -> Result<String, SerializeError> {
+        let mut text = to_yaml(&self.results)?;
         if self.coverage.is_some() {
-            text.push_str(
-                &to_yaml(&CoverageSection { coverage: self.coverage.clone() })
-                    .map_err(|e| e.to_string())?,
-            );
+            text.push_str(&to_yaml(&CoverageSection { coverage: self.coverage.clone() })?);
         }
         if !self.profile_results.is_empty() {
             let section = ProfileSection { profile_results: self.profile_results.clone() };
-            text.push_str(&to_yaml(&section).map_err(|e| e.to_string())?);
+            text.push_str(&to_yaml(&section)?);
         }
         if self.standings.is_some() {
-            text.push_str(
-                &to_yaml(&StandingsSection { standings: self.standings.clone() })
-                    .map_err(|e| e.to_string())?,
-            );
+            text.push_str(&to_yaml(&StandingsSection { standings: self.standings.clone() })?);
         }
         Ok(text)
     }

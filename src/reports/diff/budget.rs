@@ -28,16 +28,22 @@ enum Limit {
     Absolute(u64),
 }
 
-impl FromStr for Budget {
-    type Err = String;
+#[derive(Debug, thiserror::Error)]
+pub enum ParseBudgetError {
+    #[error("expected NUMBER=+5, NUMBER=+20% or NUMBER=5")]
+    InvalidLimit,
+    #[error("`{metric}` cannot have a budget, as more is not worse; use a check")]
+    MoreIsNotWorse { metric: String },
+}
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for Budget {
+    type Err = ParseBudgetError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (metric, limit) = text.split_once('=').unwrap_or((text, ""));
-        let limit = Limit::parse(limit).ok_or("expected NUMBER=+5, NUMBER=+20% or NUMBER=5")?;
+        let limit = Limit::parse(limit).ok_or(ParseBudgetError::InvalidLimit)?;
         if MORE_IS_NOT_WORSE.contains(&metric) {
-            return Err(format!(
-                "`{metric}` cannot have a budget, as more is not worse; use a check"
-            ));
+            return Err(ParseBudgetError::MoreIsNotWorse { metric: metric.to_owned() });
         }
         Ok(Self { number: metric.to_owned(), limit })
     }

@@ -98,22 +98,28 @@ pub struct Client {
     pub pin: String,
 }
 
-impl FromStr for Report {
-    type Err = String;
+#[derive(Debug, thiserror::Error)]
+pub enum ParseReportError {
+    #[error("not a valid report: {0}")]
+    Invalid(#[from] serde_json::Error),
+    #[error("unsupported report version {0}: expected {OLDEST_VERSION} to {REPORT_VERSION}")]
+    UnsupportedVersion(u32),
+    #[error("missing `version`: expected the report.json of a run")]
+    MissingVersion,
+}
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for Report {
+    type Err = ParseReportError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
         #[derive(Deserialize)]
         struct Versioned {
             version: Option<u32>,
         }
-        let invalid = |error: serde_json::Error| format!("not a valid report: {error}");
-        match serde_json::from_str::<Versioned>(text).map_err(invalid)?.version {
-            Some(OLDEST_VERSION..=REPORT_VERSION) => Self::parse(text).map_err(invalid),
-            Some(version) => Err(format!(
-                "unsupported report version {version}: expected {OLDEST_VERSION} to \
-                 {REPORT_VERSION}"
-            )),
-            None => Err(String::from("missing `version`: expected the report.json of a run")),
+        match serde_json::from_str::<Versioned>(text)?.version {
+            Some(OLDEST_VERSION..=REPORT_VERSION) => Ok(Self::parse(text)?),
+            Some(version) => Err(ParseReportError::UnsupportedVersion(version)),
+            None => Err(ParseReportError::MissingVersion),
         }
     }
 }

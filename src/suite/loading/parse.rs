@@ -4,8 +4,9 @@
 use std::ops::Range;
 
 use serde::de::DeserializeOwned;
+pub(crate) use serde_saphyr::SerializeError;
 use serde_saphyr::budget::BudgetBreach;
-use serde_saphyr::{Error, Location, Options, SerializeError};
+use serde_saphyr::{Error, Location, Options};
 
 use super::lookalikes;
 use super::recovery::Recovery;
