@@ -329,7 +329,7 @@ pub fn main() -> u8 {
     if let Err(error) = patterns.and_then(|()| check_images_variable(&parser, &typed))
         && !matches!(command, Command::Doctor { .. })
     {
-        return reports.end(Err(error));
+        return reports.end(Err(error), None);
     }
     if let Some(expanded) = &expanded {
         try_command::disable_prompts();
@@ -340,10 +340,7 @@ pub fn main() -> u8 {
         Ok(runtime) => run_on(runtime, command),
         Err(error) => Err(Error::Inconclusive(format!("cannot start the runtime: {error}"))),
     };
-    reports.end(result.map_err(|error| match &expanded {
-        Some(expanded) => expanded.locate(error),
-        None => error,
-    }))
+    reports.end(result, expanded.as_ref())
 }
 
 /// `rerun` must not set aside the run that it reads.

@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use clap::Command;
 
 use super::arguments::{option_value, options_of};
-use super::{exit, output, service_file};
+use super::service_file::{self, Expanded};
+use super::{exit, output};
 use crate::drivers::Error;
 use crate::drivers::generated::{self, OUT_DIR};
 use crate::drivers::pipeline::directory_lock::DirectoryLock;
@@ -143,9 +144,13 @@ impl RunReports {
         Ok(Self { dir: destination.start()? })
     }
 
-    /// Prints an error, and puts the outcome in any report that the command has not written.
-    /// Returns the exit code.
-    pub(super) fn end(self, result: Result<u8, Error>) -> u8 {
+    /// Prints an error, with the lines of the service file that set its options, and puts the
+    /// outcome in any report that the command has not written. Returns the exit code.
+    pub(super) fn end(self, result: Result<u8, Error>, expanded: Option<&Expanded>) -> u8 {
+        let result = result.map_err(|error| match expanded {
+            Some(expanded) => expanded.locate(error),
+            None => error,
+        });
         let cause = result.as_ref().err().map(describe);
         let code = result.unwrap_or_else(output::report_error);
         let Some(dir) = self.dir else { return code };
@@ -174,7 +179,7 @@ pub(super) fn reject_command_line(parser: &Command, typed: &[OsString], error: E
 
 fn reject(destination: Option<Destination>, error: Error) -> u8 {
     match RunReports::start_in(destination) {
-        Ok(reports) => reports.end(Err(error)),
+        Ok(reports) => reports.end(Err(error), None),
         Err(refusal) => {
             refusal.print();
             output::report_error(error)

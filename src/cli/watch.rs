@@ -71,10 +71,7 @@ async fn run_round(parser: &Command, keeper: &ServerKeeper, watcher: &mut Watche
         Err(error) => return output::report_error(error),
     };
     let result = run_test(parser, words, keeper, watcher).await;
-    reports.end(result.map_err(|error| match &expanded {
-        Some(expanded) => expanded.locate(error),
-        None => error,
-    }))
+    reports.end(result, expanded.as_ref())
 }
 
 async fn run_test(
