@@ -19,6 +19,7 @@ use crate::env::checkout::embedded;
 use crate::env::run_lock::{Keep, RunLock, state_folder};
 use crate::plan::Request;
 use crate::process::spawner::Spawner;
+use crate::reports::write_atomically;
 use crate::suite;
 use crate::suite::manifest::WorkerManifest;
 use crate::workers::build;
@@ -148,9 +149,7 @@ fn prepare_scenarios(
         }
     }
     for (name, source) in &files {
-        let temporary = dir.join(format!(".{name}.{}", std::process::id()));
-        fs::write(&temporary, with_accepted_deviations(embedded::text(source)))?;
-        fs::rename(&temporary, dir.join(name))?;
+        write_atomically(&dir, name, &with_accepted_deviations(embedded::text(source)))?;
     }
     let paths: Vec<PathBuf> = files.iter().map(|(name, _)| dir.join(name)).collect();
     let (workers, request) = match &target.producer {

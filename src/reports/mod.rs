@@ -118,10 +118,10 @@ pub fn write_all(
 
 /// Writes `dir/name` through a temporary file and a rename, so that it is never half written, even
 /// after a crash. On an error, the temporary file is removed.
-pub(crate) fn write_atomically(dir: &Path, name: &str, text: &str) -> io::Result<()> {
+pub(crate) fn write_atomically(dir: &Path, name: impl AsRef<Path>, text: &str) -> io::Result<()> {
     // `tempfile_in` would make the file private, and add its random name to errors.
     let mut partial = tempfile::Builder::new()
-        .prefix(&format!(".{name}."))
+        .prefix(".")
         .suffix(".partial")
         .make_in(dir, |path| File::create_new(path))?;
     partial.as_file_mut().write_all(text.as_bytes())?;
