@@ -11,6 +11,7 @@ use super::context::UnitContext;
 use super::start_slots::{StartSlot, StartSlots};
 use super::subjects::service::compose::stores;
 use super::supervisor_state;
+use super::supervisor_state::SupervisorState;
 use crate::completion::clock::{Span, Time};
 use crate::completion::limits::{BACKGROUND_WORK, COMPUTING_PERCENT, SUSPENSION};
 use crate::completion::observation::{Load, Observation};
@@ -33,8 +34,8 @@ static START_SLOTS: LazyLock<StartSlots> = LazyLock::new(|| StartSlots::for_core
 #[derive(Debug, Default)]
 pub(super) struct UnitActivity(Mutex<Option<StartSlot>>);
 
-fn start_slot_of(context: &UnitContext) -> MutexGuard<'_, Option<StartSlot>> {
-    context.supervisor().activity.0.lock()
+fn start_slot_of(supervisor: &SupervisorState) -> MutexGuard<'_, Option<StartSlot>> {
+    supervisor.activity.0.lock()
 }
 
 pub(in crate::run) async fn sample_transactions(context: &UnitContext) {
@@ -54,11 +55,11 @@ pub(in crate::run) fn accept_as_idle(context: &UnitContext) {
 }
 
 /// Uses the result of the fault-free runs, because after a fault any activity may be recovery.
-pub(in crate::run) fn inherit_idle_level(context: &UnitContext, references: &[History]) {
+pub(in crate::run) fn inherit_idle_level(supervisor: &SupervisorState, references: &[History]) {
     for event in references.iter().flat_map(History::events) {
         if let Event::BusyWhenIdle { cpu_percent, transactions } = event {
             let load = Load { cpu_percent: cpu_percent.clone(), transactions: *transactions };
-            context.supervisor().observe(Observation::IdleLoad(load));
+            supervisor.observe(Observation::IdleLoad(load));
         }
     }
 }
@@ -69,13 +70,13 @@ pub(in crate::run) async fn wait_for_start_slot(context: &UnitContext) {
     // The deadline can be postponed only so far, so the unit then starts without a slot.
     let limit = context.deadline.at().saturating_duration_since(queued);
     let slot = tokio::time::timeout(limit, START_SLOTS.wait()).await;
-    *start_slot_of(context) = slot.ok();
+    *start_slot_of(context.supervisor()) = slot.ok();
     context.deadline.postpone(queued.elapsed());
 }
 
 /// For a unit that ends before [`watch`] has done so.
-pub(in crate::run) fn free_start_slot(context: &UnitContext) {
-    *start_slot_of(context) = None;
+pub(in crate::run) fn free_start_slot(supervisor: &SupervisorState) {
+    *start_slot_of(supervisor) = None;
 }
 
 /// Measures the time that a unit's processes could use.
@@ -151,7 +152,7 @@ fn update_start_slot(context: &UnitContext, samples: &Samples, elapsed: Duration
             is_worker_starting |= is_computing;
         }
     }
-    let mut slot = start_slot_of(context);
+    let mut slot = start_slot_of(context.supervisor());
     if is_service_starting {
         slot.get_or_insert_with(|| START_SLOTS.take());
     } else if !is_worker_starting || elapsed > BACKGROUND_WORK {

@@ -206,7 +206,7 @@ impl Processes for UnitContext {
     }
 
     fn is_rebalancing(&self, busy: &Process) -> bool {
-        handover::is_rebalancing(self, busy)
+        handover::is_rebalancing(self.progress(), self.supervisor(), busy)
     }
 
     fn has_exited(&self, process: &Process) -> bool {
@@ -342,7 +342,7 @@ impl Probes for UnitContext {
         let FailpointHit { process, event, .. } = handling;
         let destination = self.destination_or_default(self.worker_spec(process));
         let role = self.role(process);
-        let effects = match (role, outbox::owner(self, self.worker_name(process))) {
+        let effects = match (role, outbox::owner(&self.unit, self.worker_name(process))) {
             (Some(Role::Relay), Some(outbox)) => {
                 self.postgres().count_published_rows(outbox, event).await?
             }

@@ -13,6 +13,7 @@ use tokio::sync::Notify;
 
 use self::inputs::Inputs;
 use super::context::{UnitContext, abort};
+use super::progress::UnitProgress;
 use super::subjects::service::provision::setup;
 use super::workload;
 use crate::evidence::Recorder;
@@ -311,7 +312,7 @@ async fn send_chunks(context: Arc<UnitContext>, producer: Arc<LiveWorker>) {
             continue;
         }
         sent += items.len() as u64;
-        let items = with_schemas(&context, items);
+        let items = with_schemas(context.progress(), items);
         producer.send(&ToWorker::Work { items, last: is_last });
         tokio::task::yield_now().await;
     }
@@ -338,8 +339,8 @@ fn finalize(
     (planned, item)
 }
 
-fn with_schemas(context: &UnitContext, mut items: Vec<WorkItem>) -> Vec<WorkItem> {
-    if let Some(inputs) = context.progress().feed.inputs.get() {
+fn with_schemas(progress: &UnitProgress, mut items: Vec<WorkItem>) -> Vec<WorkItem> {
+    if let Some(inputs) = progress.feed.inputs.get() {
         inputs.attach_pulsar_schemas(&mut items);
     }
     items
@@ -379,7 +380,7 @@ pub(super) fn all_items(context: &UnitContext, spec: &WorkerSpec) -> Vec<WorkIte
     let publishes = workload::publishes(&context.unit, spec.publishes.as_ref());
     let publishes = publishes.take_while(|publish| publish.ordinal <= last);
     let items = publishes.map(|publish| finalize(context, (publish.planned, publish.item)).1);
-    with_schemas(context, items.collect())
+    with_schemas(context.progress(), items.collect())
 }
 
 /// Completes the history's list of planned events.

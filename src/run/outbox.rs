@@ -2,8 +2,10 @@
 //! has been published completely.
 
 use super::context::UnitContext;
+use super::progress::UnitProgress;
 use super::waiting::has_exited;
 use crate::evidence::event::Process;
+use crate::plan::Unit;
 use crate::suite::outbox::{applications, outbox_owner};
 use crate::wait::PollOutcome;
 use crate::workers::protocol::WorkItem;
@@ -12,18 +14,19 @@ use crate::workers::protocol::WorkItem;
 /// after the item that its predecessor was handling, so a request that a crash cut short is never
 /// repeated.
 pub(super) fn assigned_items(
-    context: &UnitContext,
+    unit: &Unit,
+    progress: &UnitProgress,
     application: &str,
     process: &Process,
     workload: Vec<WorkItem>,
 ) -> Vec<WorkItem> {
-    let instances = context.unit.workers.get(application).map_or(1, |spec| spec.count as usize);
+    let instances = unit.workers.get(application).map_or(1, |spec| spec.count as usize);
     let suffix = process.worker.strip_prefix(application).and_then(|rest| rest.strip_prefix('-'));
     let ordinal = suffix.and_then(|suffix| suffix.parse().ok()).unwrap_or(1_usize);
     let assigned = workload.into_iter().skip(ordinal - 1).step_by(instances.max(1));
     for incarnation in (1..process.incarnation).rev() {
         let predecessor = Process { worker: process.worker.clone(), incarnation };
-        if let Some(last_hit) = context.progress().last_failpoint(&predecessor) {
+        if let Some(last_hit) = progress.last_failpoint(&predecessor) {
             return assigned.skip_while(|item| item.event != last_hit.event).skip(1).collect();
         }
     }
@@ -31,8 +34,8 @@ pub(super) fn assigned_items(
 }
 
 /// The application whose outbox a worker uses.
-pub(super) fn owner<'a>(context: &'a UnitContext, worker: &'a str) -> Option<&'a str> {
-    let workers = &context.unit.workers;
+pub(super) fn owner<'a>(unit: &'a Unit, worker: &'a str) -> Option<&'a str> {
+    let workers = &unit.workers;
     outbox_owner(worker, workers.get(worker)?, applications(workers))
 }
 
@@ -52,7 +55,7 @@ pub(super) async fn is_published(context: &UnitContext, application: &str) -> Po
     if let PollOutcome::NotYet(observation) = has_exited(context, application) {
         return PollOutcome::NotYet(observation);
     }
-    let outbox = owner(context, application).unwrap_or(application);
+    let outbox = owner(&context.unit, application).unwrap_or(application);
     match context.postgres().count_pending_rows(outbox).await {
         Ok(0) => PollOutcome::Done(()),
         Ok(count) => {

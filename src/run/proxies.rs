@@ -212,7 +212,11 @@ impl UnitHooks {
             subjects::of_process(&context, process).observe_frame(process, frame);
             return schedule::frames::on_subscribe(&context, process, frame, meaning);
         }
-        subjects::service::consumption::record_share_steps(&context, &meaning.share_steps);
+        subjects::service::consumption::record_share_steps(
+            &context.unit,
+            &context.recorder,
+            &meaning.share_steps,
+        );
         request_trace::note_frame(&context, server, process, meaning);
         feature_evidence::record(&context, process, frame);
         if let Some(injection) = chaos::frames::on_frame(&context, server, process, frame, meaning)
@@ -256,7 +260,7 @@ impl ProxyHooks for UnitHooks {
     fn wants(&self, server: ServerKind) -> BTreeSet<String> {
         let Some(context) = self.0.upgrade() else { return BTreeSet::new() };
         let unit = &context.unit;
-        let mut kinds = interaction::frames::wanted_kinds(&context, server);
+        let mut kinds = interaction::frames::wanted_kinds(&context.unit, server);
         // A service that still sends statements may have work pending.
         let counts_statements = server == ServerKind::Postgres
             && (unit.needs_evidence(ExtraEvidence::Statements) || unit.state_check().is_some());

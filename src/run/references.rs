@@ -12,10 +12,11 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::ProgressSender;
-use super::context::UnitContext;
+use super::progress::UnitProgress;
 use crate::checks::state::StateSpec;
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
+use crate::wait::Deadline;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Status {
@@ -145,30 +146,29 @@ fn allows_prediction(statuses: &[Status]) -> Option<bool> {
 }
 
 /// Returns at once, unless the unit has a head start.
-pub(super) async fn wait_for_end(context: &UnitContext) {
-    if let Some(references) = context.progress().reference_link.references.get() {
-        if references.are_undecided(&context.unit) {
-            context.progress().supervisor.note_long_wait();
+pub(super) async fn wait_for_end(unit: &Unit, progress: &UnitProgress, deadline: &Deadline) {
+    if let Some(references) = progress.reference_link.references.get() {
+        if references.are_undecided(unit) {
+            progress.supervisor.note_long_wait();
         }
         let began = Instant::now();
-        references.wait_for_confirmation(&context.unit).await;
-        context.deadline.postpone(began.elapsed());
+        references.wait_for_confirmation(unit).await;
+        deadline.postpone(began.elapsed());
     }
 }
 
-pub(super) fn set_status(context: &UnitContext, status: Status) {
-    if let Some(references) = context.progress().reference_link.references.get() {
-        references.set(&context.unit, status);
+pub(super) fn set_status(unit: &Unit, progress: &UnitProgress, status: Status) {
+    if let Some(references) = progress.reference_link.references.get() {
+        references.set(unit, status);
     }
 }
 
-pub(super) fn note_settled_plainly(context: &UnitContext) {
-    context.progress().reference_link.has_settled_plainly.store(true, Ordering::Relaxed);
+pub(super) fn note_settled_plainly(progress: &UnitProgress) {
+    progress.reference_link.has_settled_plainly.store(true, Ordering::Relaxed);
 }
 
 /// Call it after the unit's release, which can still find the service unusable.
-pub(super) fn has_ended_plainly(context: &UnitContext) -> bool {
-    let progress = context.progress();
+pub(super) fn has_ended_plainly(progress: &UnitProgress) -> bool {
     progress.reference_link.has_settled_plainly.load(Ordering::Relaxed)
         && progress.halt_reason().is_none()
 }

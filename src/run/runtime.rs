@@ -34,7 +34,7 @@ pub(crate) async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSend
     later_events::prepare(context);
     serial::prepare(context);
     rolling_restart::prepare(context);
-    upgrade_traffic::prepare(context);
+    upgrade_traffic::prepare(&context.unit, context.progress());
     feed::start(context);
     api::start(context);
     LiveRuntime::new(context, progress).life_cycle().run().await;
@@ -74,7 +74,7 @@ impl Runtime for LiveRuntime<'_> {
 
     fn record_tables(&self, mut tables: Vec<Table>) {
         serial::add_owners(self.context, &mut tables);
-        api::attribution::add_to_rows(self.context, &mut tables);
+        api::attribution::add_to_rows(&self.context.unit, self.context.supervisor(), &mut tables);
         user_data::record_tables(self.context, tables, self.start_ms);
     }
 
@@ -159,7 +159,8 @@ impl Runtime for LiveRuntime<'_> {
 
     async fn read_handler_state(&self) -> Result<(), EnvError> {
         // The tables come next, and the fault-free runs decide which of their values are kept.
-        references::wait_for_end(self.context).await;
+        let context = self.context;
+        references::wait_for_end(&context.unit, context.progress(), &context.deadline).await;
         reads::record_handler_state(self.context).await
     }
 

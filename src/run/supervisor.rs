@@ -34,12 +34,13 @@ pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) 
     subjects::service::rejection::note_exit(context, exit, &output);
     let Some(exits) = context.services().note_exit(&process, exit) else { return };
     let has_subscribed = progress.is_ready(&process);
-    let has_failed_tls = launches::take_tls_failure(&launches::of(context, &process));
+    let has_failed_tls =
+        launches::take_tls_failure(&launches::of(context.supervisor(), &context.tag, &process));
     if has_failed_tls && start_up::may_retry_tls(exits, has_subscribed) {
         return restart(context, process, exits);
     }
     if start_up::has_failed_repeatedly(exits, has_subscribed) {
-        fast_start::try_without(context, &process);
+        fast_start::try_without(context.supervisor(), &context.tag, &process);
     }
     // An earlier attempt would blame the JVM options for a failure that passes by itself.
     if start_up::is_last_attempt_next(exits, has_subscribed) {

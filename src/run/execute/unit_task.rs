@@ -312,7 +312,7 @@ impl UnitTask<'_> {
             () = halt_if_void => {}
             () = Box::pin(runtime::run_unit(context, self.progress())) => {}
         }
-        let _ = self.is_plain.set(references::has_ended_plainly(context));
+        let _ = self.is_plain.set(references::has_ended_plainly(context.progress()));
     }
 
     async fn run_script(

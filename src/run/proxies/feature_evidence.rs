@@ -1,6 +1,7 @@
 //! Records the batches and fetches from which the `exercised` check confirms a feature.
 
 use crate::checks::ExtraEvidence;
+use crate::evidence::Recorder;
 use crate::evidence::event::{Event, Process};
 use crate::names::Role;
 use crate::plan::Unit;
@@ -29,7 +30,7 @@ pub(super) fn record(context: &UnitContext, process: &Process, frame: &Frame) {
     let Some(worker) = context.worker_spec(process) else { return };
     // A consumer's publishes go to the retry topic or the DLQ, and say nothing about the source.
     if worker.role.publishes() {
-        record_batches(context, process, frame);
+        record_batches(&context.unit, &context.recorder, process, frame);
     } else if worker.role == Role::Consumer && frame.kind == FETCH_RESPONSE {
         let events = context.planned_events(frame);
         if !events.is_empty() {
@@ -40,11 +41,11 @@ pub(super) fn record(context: &UnitContext, process: &Process, frame: &Frame) {
     }
 }
 
-fn record_batches(context: &UnitContext, process: &Process, frame: &Frame) {
+fn record_batches(unit: &Unit, recorder: &Recorder, process: &Process, frame: &Frame) {
     for mut batch in publish::batches(frame) {
-        batch.events.retain(|event| workload::is_planned(event, context.unit.workload.events));
+        batch.events.retain(|event| workload::is_planned(event, unit.workload.events));
         if !batch.events.is_empty() {
-            context.recorder.record(Event::BatchSent {
+            recorder.record(Event::BatchSent {
                 process: process.clone(),
                 events: batch.events,
                 compressed: batch.is_compressed,

@@ -10,6 +10,7 @@ use super::{UnitHooks, record_interception};
 use crate::evidence::event::trace::TracedAction;
 use crate::evidence::event::{CommittedWrite, Event, Process};
 use crate::names::interaction::{Dependency, Operation, tcp};
+use crate::plan::Unit;
 use crate::proxy::FrameInjection;
 use crate::proxy::store::StoreProxy;
 use crate::run::context::UnitContext;
@@ -63,9 +64,9 @@ impl StoreObserver {
         if meaning.requests(Operation::Write) && self.is_recording.load(Ordering::SeqCst) {
             self.is_written.store(true, Ordering::SeqCst);
         }
-        let events = planned_events(context, frame, meaning);
+        let events = planned_events(&context.unit, frame, meaning);
         if is_request {
-            requests::note_request(context, process, &events);
+            requests::note_request(context.supervisor(), process, &events);
         }
         if context.progress().feed.is_setting_up.load(Ordering::SeqCst) {
             return None;
@@ -119,10 +120,10 @@ impl StoreObserver {
     }
 }
 
-fn planned_events(context: &UnitContext, frame: &Frame, meaning: &Meaning) -> Vec<String> {
+fn planned_events(unit: &Unit, frame: &Frame, meaning: &Meaning) -> Vec<String> {
     let of_operations = meaning.operations.iter().flat_map(|operation| &operation.events);
     let mut events = BTreeSet::from_iter(frame.events.iter().chain(of_operations));
-    events.retain(|event| workload::is_planned(event, context.unit.workload.events));
+    events.retain(|event| workload::is_planned(event, unit.workload.events));
     events.into_iter().cloned().collect()
 }
 

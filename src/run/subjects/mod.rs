@@ -15,6 +15,7 @@ use super::context::UnitContext;
 use crate::env::EnvError;
 use crate::evidence::event::{Event, FailpointHit, Process};
 use crate::names::{Position, Role};
+use crate::plan::Unit;
 use crate::process::spawner::ProcessSpec;
 use crate::suite::model::WorkerSpec;
 use crate::wait::PollOutcome;
@@ -113,7 +114,7 @@ pub(crate) async fn start_worker(
     context: &UnitContext,
     name: &str,
 ) -> Result<Vec<Process>, EnvError> {
-    let spec = find_spec(context, name)?;
+    let spec = find_spec(&context.unit, name)?;
     if spec.role == Role::Producer && context.unit.takes_requests() {
         service::api::sender::start_producer(context, name);
         return Ok(Vec::new());
@@ -135,11 +136,11 @@ pub(crate) async fn start_process(
     name: &str,
     process: Process,
 ) -> Result<(), EnvError> {
-    of_worker(context, name).start_process(name, find_spec(context, name)?, process).await
+    of_worker(context, name).start_process(name, find_spec(&context.unit, name)?, process).await
 }
 
-fn find_spec<'a>(context: &'a UnitContext, name: &str) -> Result<&'a WorkerSpec, EnvError> {
-    context.unit.workers.get(name).ok_or_else(|| {
+fn find_spec<'a>(unit: &'a Unit, name: &str) -> Result<&'a WorkerSpec, EnvError> {
+    unit.workers.get(name).ok_or_else(|| {
         EnvError::new(format!("worker {name}"), "not defined under `workers` in the scenario")
     })
 }

@@ -16,6 +16,7 @@ use crate::env::EnvError;
 use crate::evidence::event::Process;
 use crate::evidence::event::table::Table;
 use crate::names::Cause;
+use crate::plan::Unit;
 use crate::process::sockets::SocketOwner;
 use crate::proxy::incoming::Incoming;
 use crate::run::context::{UnitContext, abort};
@@ -88,7 +89,7 @@ impl EffectSource for Endpoints<'_> {
 async fn start(context: &Arc<UnitContext>) -> io::Result<Vec<Arc<Endpoint>>> {
     let check = context.unit.state_check().cloned().unwrap_or_default();
     let mut endpoints = Vec::new();
-    for spec in declared_endpoints(context) {
+    for spec in declared_endpoints(&context.unit) {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let endpoint = Arc::new(Endpoint::new(spec, check.clone(), listener.local_addr()?));
         endpoints.push(Arc::clone(&endpoint));
@@ -98,9 +99,9 @@ async fn start(context: &Arc<UnitContext>) -> io::Result<Vec<Arc<Endpoint>>> {
 }
 
 /// Several programs can declare the same endpoint.
-fn declared_endpoints(context: &UnitContext) -> Vec<EndpointSpec> {
+fn declared_endpoints(unit: &Unit) -> Vec<EndpointSpec> {
     let mut specs: Vec<EndpointSpec> =
-        context.unit.programs().flat_map(|program| program.http.clone()).collect();
+        unit.programs().flat_map(|program| program.http.clone()).collect();
     let mut names = BTreeSet::new();
     specs.retain(|spec| names.insert(spec.name.clone()));
     specs
@@ -155,7 +156,7 @@ async fn handle(
         .iter()
         .any(|fault| matches!(fault, FaultSpec::Http(_) | FaultSpec::Interaction(_)));
     // Finding the process takes milliseconds, which a large workload should not pay for each call.
-    if is_traced || has_fault || chaos::http::awaits_call(context) {
+    if is_traced || has_fault || chaos::http::awaits_call(context.progress()) {
         call.process = match container {
             Some(_) => occupant.filter(|process| clients::is_running_worker(context, process)),
             None => find_caller(context, addresses, &call.events()),
@@ -164,7 +165,7 @@ async fn handle(
     request_trace::note_call(context, &call);
     let _pending = requests::begin_call(context, call.process.as_ref(), &call.events());
     let Some(call) = interaction::calls::offer(context, call).await? else { return Ok(()) };
-    match chaos::http::offer(context, call) {
+    match chaos::http::offer(context.services(), call) {
         Some(call) => call.complete().await,
         None => Ok(()),
     }

@@ -85,7 +85,7 @@ impl Drop for KillOnDrop {
     fn drop(&mut self) {
         let context = &self.0;
         context.abort_tasks();
-        activity::free_start_slot(context);
+        activity::free_start_slot(context.supervisor());
         for worker in context.running_processes() {
             context.progress().note_signalled(worker.process.clone(), SIGKILL);
             let _ = worker.kill();

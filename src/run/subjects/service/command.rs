@@ -57,7 +57,7 @@ pub(super) async fn build(
     let network = network::of_process(context, program, process, &env);
     let built = ProcessSpec { command, folder, env, image, network };
     let built = compose::place(context, program, process, built).await?;
-    launches::add(context, process, program, &built);
+    launches::add(context.supervisor(), &context.tag, process, program, &built);
     Ok(built)
 }
 
@@ -94,7 +94,7 @@ async fn placeholder_values(
     let output = output.map(|topic| topics::resolve(&context.unit, &context.names, topic));
     let port = PortAllocator::new(None).allocate()?;
     super::api::note_port(context, process, port);
-    network::note_own_port(context, port);
+    network::note_own_port(context.supervisor(), port);
     // The text stays in a container, and as the variable of a script, as in `${state_dir}`.
     let state_dir = if program.uses_state_dir() {
         state_dir::create(context, process)?

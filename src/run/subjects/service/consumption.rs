@@ -8,10 +8,12 @@ use parking_lot::Mutex;
 
 use crate::brokers::UnitNames;
 use crate::completion::rules::acks::{self, Habits};
-use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
+use crate::evidence::{History, Recorder};
 use crate::names::{ACK, BrokerKind, Cause, TopicRole, kind_matches};
+use crate::plan::Unit;
 use crate::run::context::{UnitContext, abort};
+use crate::run::supervisor_state::SupervisorState;
 use crate::wait::PollOutcome;
 use crate::wire::operation::ShareStep;
 use crate::wire::{self, Frame};
@@ -207,7 +209,7 @@ pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
         }
         SUBSCRIBE => {
             consumption.0.lock().applicants.insert(process.clone());
-            return note_subscription_type(context, process, frame);
+            return note_subscription_type(&context.names, &context.recorder, process, frame);
         }
         OFFSET_FETCH => Activity::FetchesOffsets,
         kind if kind_matches(kind, ACK) => return note_ack(context, process, frame),
@@ -218,9 +220,9 @@ pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
 }
 
 /// Records what can end an event in a share group, apart from its accept.
-pub(in crate::run) fn record_share_steps(context: &UnitContext, steps: &[ShareStep]) {
-    for step in steps.iter().filter(|_| context.unit.state_check().is_some()).cloned() {
-        context.recorder.record(match step {
+pub(in crate::run) fn record_share_steps(unit: &Unit, recorder: &Recorder, steps: &[ShareStep]) {
+    for step in steps.iter().filter(|_| unit.state_check().is_some()).cloned() {
+        recorder.record(match step {
             ShareStep::Acquired { event, deliveries: deliveries @ 2.. } => {
                 Event::ShareRedelivered { event, deliveries }
             }
@@ -277,19 +279,24 @@ fn note_activity(context: &UnitContext, process: &Process, activity: Activity) {
 }
 
 /// A service chooses the type itself, whatever the scenario's topology says.
-fn note_subscription_type(context: &UnitContext, process: &Process, subscribe: &Frame) {
+fn note_subscription_type(
+    names: &UnitNames,
+    recorder: &Recorder,
+    process: &Process,
+    subscribe: &Frame,
+) {
     let Some(subscription) = wire::pulsar::ordered_subscription(&subscribe.bytes) else { return };
-    if context.names.destinations.values().any(|name| *name == subscription.name) {
+    if names.destinations.values().any(|name| *name == subscription.name) {
         let process = process.clone();
         let is_exclusive = subscription.is_exclusive;
-        context.recorder.record(Event::OrderedSubscription { process, is_exclusive });
+        recorder.record(Event::OrderedSubscription { process, is_exclusive });
     }
 }
 
 /// Uses the result of the fault-free runs, because under a fault a missing ACK proves nothing.
 pub(super) fn inherit_self_managed(context: &UnitContext, references: &[History]) {
     for destination in references.iter().flat_map(History::self_managed_destinations) {
-        note_self_managed(context, destination);
+        note_self_managed(context.supervisor(), &context.recorder, destination);
         let mut consumers = context.services().consumers_of(destination);
         let replicated = consumers.find(|name| context.unit.workers[*name].count > 1);
         if let Some(worker) = replicated.filter(|_| !has_group(references, context.unit.broker)) {
@@ -311,9 +318,9 @@ pub(crate) fn has_group(references: &[History], broker: BrokerKind) -> bool {
     }
 }
 
-fn note_self_managed(context: &UnitContext, destination: &str) {
-    if context.supervisor().consumption.0.lock().self_managed.insert(destination.to_owned()) {
-        context.recorder.record(Event::SelfManaged { destination: destination.to_owned() });
+fn note_self_managed(supervisor: &SupervisorState, recorder: &Recorder, destination: &str) {
+    if supervisor.consumption.0.lock().self_managed.insert(destination.to_owned()) {
+        recorder.record(Event::SelfManaged { destination: destination.to_owned() });
     }
 }
 
@@ -325,7 +332,7 @@ pub(super) fn detect_self_managed(context: &UnitContext, destination: &str) {
         && counters.received >= counters.confirmed;
     let worker = context.services().consumers_of(destination).next();
     if has_worked && worker.is_some_and(|worker| seems_self_managed(context, worker)) {
-        note_self_managed(context, destination);
+        note_self_managed(context.supervisor(), &context.recorder, destination);
     }
 }
 

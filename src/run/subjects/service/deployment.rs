@@ -2,30 +2,30 @@
 
 use std::borrow::Cow;
 
+use super::observed::Services;
 use crate::env::EnvError;
 use crate::evidence::event::Process;
-use crate::run::context::UnitContext;
 use crate::suite::program::ProgramSpec;
 
 /// An instance that has only exited by itself keeps its version.
-pub(super) fn runs_old(context: &UnitContext, process: &Process) -> bool {
-    let program = context.worker_spec(process).and_then(|worker| worker.program.as_ref());
+pub(super) fn runs_old(services: Services<'_>, process: &Process) -> bool {
+    let program = services.worker_spec(process).and_then(|worker| worker.program.as_ref());
     let Some(deployment) = program.and_then(|program| program.deployment.as_ref()) else {
         return false;
     };
     let is_replacement = (1..process.incarnation).any(|incarnation| {
         let earlier = Process { incarnation, ..process.clone() };
-        context.progress().signal_sent(&earlier).is_some()
+        services.progress.signal_sent(&earlier).is_some()
     });
     deployment.runs_old(is_replacement)
 }
 
 pub(super) fn program_of<'a>(
-    context: &UnitContext,
+    services: Services<'_>,
     program: &'a ProgramSpec,
     process: &Process,
 ) -> Result<Cow<'a, ProgramSpec>, EnvError> {
-    let Some(deployment) = program.deployment.as_ref().filter(|_| runs_old(context, process))
+    let Some(deployment) = program.deployment.as_ref().filter(|_| runs_old(services, process))
     else {
         return Ok(Cow::Borrowed(program));
     };

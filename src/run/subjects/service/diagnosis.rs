@@ -31,10 +31,11 @@ pub(in crate::run) async fn abort_if_unusable(context: &UnitContext) {
 
 /// Why the unit need not go on: it has shown that the service uses other names than its own.
 fn end_of_discovery(context: &UnitContext) -> Option<String> {
-    let since = topics::since_last_new_name(context).filter(|_| topics::is_discovery(context))?;
+    let since = topics::since_last_new_name(context.supervisor())
+        .filter(|_| topics::is_discovery(&context.unit))?;
     let unchanged = since.span(context);
     let reads = topics::collect_at_source(context, Usage::reads);
-    let knows_source = topics::has_looked_up_source(context);
+    let knows_source = topics::has_looked_up_source(&context.names, context.supervisor());
     let has_other_names = if !topics::seeks_input(context) {
         (has_other_group(context) || has_new_share_group(context))
             && have_names_settled(unchanged, true)

@@ -16,6 +16,7 @@ use crate::names::Role;
 use crate::process::jvm::{FastStartError, JarCommand, PreparedJar};
 use crate::process::spawner::ProcessSpec;
 use crate::run::context::UnitContext;
+use crate::run::supervisor_state::SupervisorState;
 use crate::suite::program::ProgramSpec;
 
 static STATE: PerRound<State> = PerRound::new(State {
@@ -125,7 +126,7 @@ pub(super) fn apply(
     if !program.fast_start {
         return;
     }
-    let (program_key, instance) = keys(context, process);
+    let (program_key, instance) = keys(context.supervisor(), &context.tag, process);
     let command = jar_command(program);
     let mut state = STATE.lock();
     state.forms.remove(&instance);
@@ -151,16 +152,16 @@ pub(super) fn apply(
 }
 
 /// Lets the successors of a process that has failed to start run as written.
-pub(in crate::run) fn try_without(context: &UnitContext, failed: &Process) {
-    let (_, instance) = keys(context, failed);
+pub(in crate::run) fn try_without(supervisor: &SupervisorState, unit_tag: &str, failed: &Process) {
+    let (_, instance) = keys(supervisor, unit_tag, failed);
     let State { forms, starts, .. } = &mut *STATE.lock();
     if let Some(form) = forms.get(&instance) {
         starts.begin_trial(form, &instance);
     }
 }
 
-pub(super) fn note_started(context: &UnitContext, process: &Process) {
-    let (_, instance) = keys(context, process);
+pub(super) fn note_started(supervisor: &SupervisorState, unit_tag: &str, process: &Process) {
+    let (_, instance) = keys(supervisor, unit_tag, process);
     let form = STATE.lock().forms.get(&instance).cloned();
     if form.is_some_and(|form| STATE.lock().starts.note_success(&form, &instance)) {
         warn_once(format!(

@@ -11,7 +11,9 @@ use crate::evidence::event::{Event, Process};
 use crate::faults::target::{Outcome, Processes, Progress, Proxy, Target};
 use crate::names::{BrokerKind, Role, TopicRole};
 use crate::run::context::UnitContext;
+use crate::run::progress::UnitProgress;
 use crate::run::subjects::start_process;
+use crate::run::supervisor_state::SupervisorState;
 use crate::run::waiting::is_met_by;
 use crate::spec::FaultSpec;
 use crate::spec::cut::{NetworkFault, ServerRole};
@@ -34,7 +36,7 @@ pub(super) async fn evict_exited(context: &UnitContext, worker: &str) {
 
 async fn evict_except(context: &UnitContext, worker: &str, spared_ids: &[String]) -> u32 {
     let mut members = 0;
-    let owns_broker = context.unit.has_fixed_names() || super::topics::is_discovery(context);
+    let owns_broker = context.unit.has_fixed_names() || super::topics::is_discovery(&context.unit);
     for group in context.supervisor().requested_groups(worker) {
         if owns_broker || group.contains(&context.name_prefix()) {
             members += remove_members(context, group, spared_ids).await;
@@ -81,8 +83,8 @@ pub(in crate::run) async fn revoke(context: &UnitContext, member: &Process) -> O
 }
 
 /// Whether a restarted process is back in its Kafka group.
-pub(in crate::run) fn has_rejoined(context: &UnitContext, process: &Process) -> bool {
-    process.incarnation > 1 && context.supervisor().consumption.has_joined(process)
+pub(in crate::run) fn has_rejoined(supervisor: &SupervisorState, process: &Process) -> bool {
+    process.incarnation > 1 && supervisor.consumption.has_joined(process)
 }
 
 /// Separates a process from the broker, until its connections are healed. Pulsar redelivers when a
@@ -234,10 +236,14 @@ pub(in crate::run) async fn start_peer(
 }
 
 /// Whether a second instance has asked to join, and `busy` has yet to get its new assignment.
-pub(in crate::run) fn is_rebalancing(context: &UnitContext, busy: &Process) -> bool {
-    let stage = context.supervisor().consumption.rebalance_stage(busy);
+pub(in crate::run) fn is_rebalancing(
+    progress: &UnitProgress,
+    supervisor: &SupervisorState,
+    busy: &Process,
+) -> bool {
+    let stage = supervisor.consumption.rebalance_stage(busy);
     matches!(stage, Some(RebalanceStage::Begun | RebalanceStage::Announced))
-        && context.progress().exit_status(busy).is_none()
+        && progress.exit_status(busy).is_none()
 }
 
 async fn wait_for_peer(context: &UnitContext, peer: &Process) -> Outcome {
@@ -278,7 +284,10 @@ async fn wait_for_peer(context: &UnitContext, peer: &Process) -> Outcome {
 async fn wait_for_announcement(context: &UnitContext, busy: &Process, limit: Duration) -> String {
     let stage = || context.supervisor().consumption.rebalance_stage(busy);
     let timer = context.deadline.timer(Instant::now() + limit);
-    let is_unaware = || is_rebalancing(context, busy) && stage() == Some(RebalanceStage::Begun);
+    let is_unaware = || {
+        is_rebalancing(context.progress(), context.supervisor(), busy)
+            && stage() == Some(RebalanceStage::Begun)
+    };
     // Some clients send heartbeats only between messages, or behind the held request.
     is_met_by(timer, POLL_INTERVAL, || !is_unaware()).await;
     match stage() {
@@ -389,7 +398,9 @@ async fn wait_for_takeover(
                 ..context.services().successor(slow, event, &receivers)
             };
             match successor.takeover(&supervisor.status()) {
-                Some(takeover) => PollOutcome::Done(describe_takeover(context, takeover, event)),
+                Some(takeover) => {
+                    PollOutcome::Done(describe_takeover(context.progress(), takeover, event))
+                }
                 None if receivers.is_empty() => PollOutcome::NotYet(not_redelivered(event)),
                 None => {
                     PollOutcome::NotYet(format!("a second instance was still handling {event}"))
@@ -403,7 +414,7 @@ fn not_redelivered(event: &str) -> String {
     format!("{event} was not redelivered to a second instance")
 }
 
-fn describe_takeover(context: &UnitContext, takeover: Takeover, event: &str) -> Outcome {
+fn describe_takeover(progress: &UnitProgress, takeover: Takeover, event: &str) -> Outcome {
     let received = |then: &str| Ok(format!("a second instance received {event} and {then}"));
     match takeover {
         Takeover::BlockedAfterJoin => {
@@ -417,6 +428,6 @@ fn describe_takeover(context: &UnitContext, takeover: Takeover, event: &str) -> 
         Takeover::Blocked => received("waited for a database lock"),
         Takeover::SentRequest => received("sent a request for it"),
         Takeover::Rested => received("came to rest"),
-        Takeover::Halted => Err(context.progress().halt_reason().unwrap_or_default()),
+        Takeover::Halted => Err(progress.halt_reason().unwrap_or_default()),
     }
 }

@@ -10,6 +10,7 @@ use crate::process::jvm;
 use crate::process::spawner::ProcessSpec;
 use crate::reports::progress::ProgressEvent;
 use crate::run::context::UnitContext;
+use crate::run::supervisor_state::SupervisorState;
 use crate::suite::program::ProgramSpec;
 
 const NOTE: &str = "the service runs on a JVM, which starts faster here with \
@@ -53,21 +54,28 @@ impl Starts {
 }
 
 /// The keys of a process's program and instance.
-pub(super) fn keys(context: &UnitContext, process: &Process) -> (String, String) {
-    (launches::of(context, process).program.clone(), format!("{}/{}", context.tag, process.worker))
+pub(super) fn keys(
+    supervisor: &SupervisorState,
+    unit_tag: &str,
+    process: &Process,
+) -> (String, String) {
+    (
+        launches::of(supervisor, unit_tag, process).program.clone(),
+        format!("{}/{}", unit_tag, process.worker),
+    )
 }
 
 /// Lets the successors of a process that has failed to start go without the options. Returns false
 /// if that changes nothing.
 pub(in crate::run) fn try_without(context: &UnitContext, failed: &Process) -> bool {
     let spec = context.worker_spec(failed).and_then(|worker| worker.program.as_ref());
-    let (program, instance) = keys(context, failed);
+    let (program, instance) = keys(context.supervisor(), &context.tag, failed);
     spec.is_some_and(ProgramSpec::takes_jvm_options)
         && STARTS.lock().begin_trial(&program, &instance)
 }
 
-pub(super) fn note_started(context: &UnitContext, process: &Process) {
-    let (program, instance) = keys(context, process);
+pub(super) fn note_started(supervisor: &SupervisorState, unit_tag: &str, process: &Process) {
+    let (program, instance) = keys(supervisor, unit_tag, process);
     if STARTS.lock().note_success(&program, &instance) {
         tracing::warn!(
             "`{}` started only without the default JAVA_TOOL_OPTIONS, so it no longer gets them; \
@@ -78,12 +86,13 @@ pub(super) fn note_started(context: &UnitContext, process: &Process) {
 }
 
 pub(super) fn add(
-    context: &UnitContext,
+    supervisor: &SupervisorState,
+    unit_tag: &str,
     process: &Process,
     spec: &ProgramSpec,
     command: &mut ProcessSpec,
 ) {
-    let (program, instance) = keys(context, process);
+    let (program, instance) = keys(supervisor, unit_tag, process);
     if spec.takes_jvm_options() && STARTS.lock().gives_options(&program, &instance) {
         let of_runner = std::env::var(ProgramSpec::JVM_VARIABLE).ok();
         let inherited = of_runner.filter(|_| command.image.is_none());

@@ -13,30 +13,31 @@ use crate::evidence::event::Process;
 use crate::evidence::hashing::sha256_of;
 use crate::process::spawner::ProcessSpec;
 use crate::proxy::login::Launch;
-use crate::run::context::UnitContext;
+use crate::run::supervisor_state::SupervisorState;
 use crate::suite::program::ProgramSpec;
 
 /// By process tag, or by the address of a Compose dependency.
 #[derive(Debug, Default)]
 pub(in crate::run) struct Launches(Mutex<BTreeMap<String, Arc<Launch>>>);
 
-fn all(context: &UnitContext) -> MutexGuard<'_, BTreeMap<String, Arc<Launch>>> {
-    context.supervisor().launches.0.lock()
+fn all(supervisor: &SupervisorState) -> MutexGuard<'_, BTreeMap<String, Arc<Launch>>> {
+    supervisor.launches.0.lock()
 }
 
-fn tag_of(context: &UnitContext, process: &Process) -> String {
-    format!("{}/{process}", context.tag)
+fn tag_of(unit_tag: &str, process: &Process) -> String {
+    format!("{}/{process}", unit_tag)
 }
 
 pub(super) fn add(
-    context: &UnitContext,
+    supervisor: &SupervisorState,
+    unit_tag: &str,
     process: &Process,
     program: &ProgramSpec,
     built: &ProcessSpec,
 ) {
-    let tag = tag_of(context, process);
+    let tag = tag_of(unit_tag, process);
     // A worker's probes share a tag.
-    all(context).entry(tag.clone()).or_insert_with(|| {
+    all(supervisor).entry(tag.clone()).or_insert_with(|| {
         let program = identify(program, built.image.as_deref());
         Arc::new(Launch {
             name: process.worker.clone(),
@@ -48,29 +49,33 @@ pub(super) fn add(
 }
 
 pub(super) fn add_dependency(
-    context: &UnitContext,
+    supervisor: &SupervisorState,
     name: &str,
     image: &str,
     address: IpAddr,
 ) -> Arc<Launch> {
     let program = sha256_of(format!("{name} {image}").as_bytes());
     let launch = Arc::new(Launch { name: name.to_owned(), program, ..Launch::default() });
-    all(context).insert(address.to_string(), Arc::clone(&launch));
+    all(supervisor).insert(address.to_string(), Arc::clone(&launch));
     launch
 }
 
-pub(in crate::run) fn of(context: &UnitContext, process: &Process) -> Arc<Launch> {
-    find(context, Some(&tag_of(context, process)), None)
+pub(in crate::run) fn of(
+    supervisor: &SupervisorState,
+    unit_tag: &str,
+    process: &Process,
+) -> Arc<Launch> {
+    find(supervisor, Some(&tag_of(unit_tag, process)), None)
 }
 
 /// All unknown clients count as one program.
 pub(super) fn find(
-    context: &UnitContext,
+    supervisor: &SupervisorState,
     tag: Option<&str>,
     address: Option<IpAddr>,
 ) -> Arc<Launch> {
     let key = tag.map(str::to_owned).or(address.map(|address| address.to_string()));
-    let known = key.and_then(|key| all(context).get(&key).cloned());
+    let known = key.and_then(|key| all(supervisor).get(&key).cloned());
     known.unwrap_or_else(|| {
         Arc::new(Launch { name: String::from("unknown client"), ..Launch::default() })
     })

@@ -14,6 +14,7 @@ use crate::env::EnvError;
 use crate::env::round::PerRound;
 use crate::evidence::event::{Event, Process};
 use crate::names::{Cause, Role};
+use crate::plan::Unit;
 use crate::proxy::UnitConnections;
 use crate::proxy::login::{Admit, PendingLogin};
 use crate::run::context::{UnitContext, abort};
@@ -37,8 +38,8 @@ pub(in crate::run) fn attach(context: &Arc<UnitContext>, connections: &UnitConne
         let logins = Arc::clone(&logins);
         let admit: Admit = Box::new(move |login| Box::pin(logins.admit(client, login)));
         let launch = match process {
-            Some(process) => launches::of(&context, process),
-            None => launches::find(&context, tag, address),
+            Some(process) => launches::of(context.supervisor(), &context.tag, process),
+            None => launches::find(context.supervisor(), tag, address),
         };
         launch.has_connected.store(true, Ordering::SeqCst);
         Some(PendingLogin { admit, launch })
@@ -92,12 +93,12 @@ impl Logins {
         if matches!(client, Client::Service(_)) {
             self.record(context, requested);
             if requested.database == postgres.database_name() {
-                claim_main_database(context, None);
+                claim_main_database(&context.unit, None);
             }
         }
         let has_given_name = context.unit.programs().any(|program| program.database_name.is_some());
         let name = requested.database.as_str();
-        let means_main = || !has_given_name && claim_main_database(context, Some(name));
+        let means_main = || !has_given_name && claim_main_database(&context.unit, Some(name));
         let database = postgres.admit_database(name, client, means_main).await?;
         let user = postgres.admit_user(&requested.user, client).await?;
         Ok(Login { user, database })
@@ -117,12 +118,12 @@ impl Logins {
 /// Whether this is the first name under which the service has asked for the main database. `None`
 /// is its real name. All units follow the first one, because their tables are compared by name,
 /// and a service may open its connections in any order.
-fn claim_main_database(context: &UnitContext, alias: Option<&str>) -> bool {
+fn claim_main_database(unit: &Unit, alias: Option<&str>) -> bool {
     static CLAIMS: PerRound<BTreeMap<String, Option<String>>> = PerRound::new(BTreeMap::new());
-    let mut workers = context.unit.workers.values();
+    let mut workers = unit.workers.values();
     let consumer = workers.find(|worker| worker.role == Role::Consumer && worker.program.is_some());
     let program = consumer.and_then(|worker| worker.program.as_ref());
-    let program = program.or_else(|| context.unit.programs().next());
+    let program = program.or_else(|| unit.programs().next());
     // Arguments can have values that differ between units, such as the port of a registry.
     let service = program.map(|own| (&own.compose, &own.image, own.command.first(), &own.schema));
     let mut claims = CLAIMS.lock();

@@ -33,7 +33,7 @@ impl Migrator for UnitContext {
             let (exit, output) = run_once(self, spec, &migration, &process).await?;
             let failure = match exit {
                 Some(Exit::Code(0)) => {
-                    jvm_options::note_started(self, &process);
+                    jvm_options::note_started(self.supervisor(), &self.tag, &process);
                     self.deadline.note_progress();
                     return Ok(());
                 }
@@ -56,7 +56,7 @@ impl Migrator for UnitContext {
 
 /// Returns whether the next start differs from this failed one.
 fn prepare_repetition(context: &UnitContext, failed: &Process) -> bool {
-    let launch = launches::of(context, failed);
+    let launch = launches::of(context.supervisor(), &context.tag, failed);
     // One that has reached the database did start, and may have changed it.
     let has_started = launch.has_connected.load(Ordering::SeqCst);
     launches::take_tls_failure(&launch) || !has_started && jvm_options::try_without(context, failed)
@@ -71,7 +71,7 @@ async fn run_once(
 ) -> Result<(Option<Exit>, String), EnvError> {
     let UnitContext { spawner, tag, .. } = context;
     let mut command = command::build(context, spec, migration, process).await?;
-    jvm_options::add(context, process, migration, &mut command);
+    jvm_options::add(context.supervisor(), &context.tag, process, migration, &mut command);
     let (sender, mut messages) = unbounded_channel();
     let log = context.stderr_path(process);
     let output = OutputConfig { messages: sender, claims_max: None, log: &log };

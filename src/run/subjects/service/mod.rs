@@ -93,8 +93,8 @@ impl Subject for Service<'_> {
             compose.start(context).await?;
         }
         consumption::inherit_self_managed(context, &references);
-        activity::inherit_idle_level(context, &references);
-        quiescence::inherit_pauses(context, &references);
+        activity::inherit_idle_level(context.supervisor(), &references);
+        quiescence::inherit_pauses(context.supervisor(), &references);
         provision::commit_initial_offsets(context).await?;
         provision::prepare_inputs(context).await?;
         activity::wait_for_start_slot(context).await;
@@ -160,12 +160,12 @@ impl Subject for Service<'_> {
 
     async fn release(&self) {
         let context = self.context;
-        network::record(context);
+        network::record(context.supervisor(), &context.recorder);
         jvm_options::note_once(context);
         fast_start::learn(context).await;
         stored_offsets::record(context);
         rejection::conclude(context).await;
-        if context.unit.has_fixed_names() || topics::is_discovery(context) {
+        if context.unit.has_fixed_names() || topics::is_discovery(&context.unit) {
             for worker in context.unit.workers.keys() {
                 handover::evict(context, worker).await;
             }
@@ -198,11 +198,11 @@ impl Subject for Service<'_> {
         if spec.role == Role::Redriver && is_alone {
             redriver::evict_fixed_groups(context).await;
         }
-        let version = deployment::program_of(context, program, &process)?;
+        let version = deployment::program_of(context.services(), program, &process)?;
         let mut command = command::build(context, spec, &version, &process).await?;
-        jvm_options::add(context, &process, &version, &mut command);
+        jvm_options::add(context.supervisor(), &context.tag, &process, &version, &mut command);
         fast_start::apply(context, &process, &version, &mut command);
-        start_times::note_spawn(context, &process, &version);
+        start_times::note_spawn(&context.tag, &process, &version);
         let mut spawned = spawn(context, spec, &process, command, None).await?;
         if spec.role == Role::Producer {
             for item in feed::all_items(context, spec) {
@@ -242,13 +242,13 @@ impl Subject for Service<'_> {
             note_ready(context, process);
         }
         if !wire::is_delivery(&frame.kind) {
-            return requests::note_request(context, process, &frame.events);
+            return requests::note_request(context.supervisor(), process, &frame.events);
         }
         let events = context.planned_events(frame);
         if !events.is_empty() {
             network::note_event(context);
         }
-        if !events.is_empty() && topics::note_delivery(context, process) {
+        if !events.is_empty() && topics::note_delivery(context.supervisor(), process) {
             rejection::note_first_delivery(context, process);
         }
         for event in &events {
@@ -295,7 +295,7 @@ impl Subject for Service<'_> {
         if matches!(outcome, PollOutcome::Done(())) {
             return are_further_topics_drained(context).await;
         }
-        stall::note_backlog(context, Some(destination));
+        stall::note_backlog(context.supervisor(), Some(destination));
         interaction::wait_for_traffic(context).await;
         outcome
     }
@@ -411,10 +411,10 @@ pub(in crate::run) fn note_ready(context: &UnitContext, process: &Process) {
     if !context.progress().is_ready(process) {
         context.recorder.record(Event::Subscribed { process: process.clone() });
         context.progress().note_ready(process.clone());
-        network::note_ready(context, process);
-        jvm_options::note_started(context, process);
-        fast_start::note_started(context, process);
-        start_times::note_started(context, process);
+        network::note_ready(context.supervisor(), process);
+        jvm_options::note_started(context.supervisor(), &context.tag, process);
+        fast_start::note_started(context.supervisor(), &context.tag, process);
+        start_times::note_started(&context.tag, process);
         context.supervisor().note_start_up(process);
         context.deadline.note_progress();
     }

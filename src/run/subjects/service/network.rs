@@ -8,6 +8,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use crate::env::docker::endpoint::Endpoint;
 use crate::env::dotenv;
+use crate::evidence::Recorder;
 use crate::evidence::event::refusal::{RefusedAddress, UrlVariable};
 use crate::evidence::event::{Event, Process};
 use crate::evidence::secrets::{label_imported_text, resolve_references};
@@ -16,6 +17,7 @@ use crate::names::address::Address;
 use crate::plan::Unit;
 use crate::process::network::{self, CannotClose, ClosedNetwork, Observer};
 use crate::run::context::UnitContext;
+use crate::run::supervisor_state::SupervisorState;
 use crate::suite::compose::containers_in;
 use crate::suite::program::ProgramSpec;
 
@@ -48,8 +50,8 @@ struct ProcessObserver {
     directory: Option<String>,
 }
 
-fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
-    context.supervisor().refusals.0.lock()
+fn state_of(supervisor: &SupervisorState) -> MutexGuard<'_, State> {
+    supervisor.refusals.0.lock()
 }
 
 /// Fails before anything starts if a program needs a closed network that it cannot have.
@@ -95,24 +97,24 @@ pub(super) fn of_process(
 }
 
 /// Call it for the value of `{port}`.
-pub(super) fn note_own_port(context: &UnitContext, port: u16) {
-    state_of(context).own.insert(Address::host(&Ipv4Addr::LOCALHOST.to_string(), Some(port)));
+pub(super) fn note_own_port(supervisor: &SupervisorState, port: u16) {
+    state_of(supervisor).own.insert(Address::host(&Ipv4Addr::LOCALHOST.to_string(), Some(port)));
 }
 
-pub(super) fn note_ready(context: &UnitContext, process: &Process) {
-    state_of(context).ready.insert(process.clone());
+pub(super) fn note_ready(supervisor: &SupervisorState, process: &Process) {
+    state_of(supervisor).ready.insert(process.clone());
 }
 
 /// Call it before an event can reach a process.
 pub(super) fn note_event(context: &UnitContext) {
-    state_of(context).have_events_begun = true;
+    state_of(context.supervisor()).have_events_begun = true;
 }
 
 /// Call it once the unit's processes have ended.
-pub(super) fn record(context: &UnitContext) {
-    let refused = state_of(context).take_refused();
+pub(super) fn record(supervisor: &SupervisorState, recorder: &Recorder) {
+    let refused = state_of(supervisor).take_refused();
     for refusal in refused {
-        context.recorder.record(Event::Refused(refusal));
+        recorder.record(Event::Refused(refusal));
     }
 }
 

@@ -24,7 +24,8 @@ pub(super) fn is_plain(context: &UnitContext) -> bool {
 pub(super) fn note_settling(context: &UnitContext) {
     let is_declared = topics::error_paths::reads_only_covered_topics(context);
     references::set_status(
-        context,
+        &context.unit,
+        context.progress(),
         if is_declared { Status::Settling } else { Status::Discovering },
     );
 }

@@ -23,15 +23,16 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::run::context::UnitContext;
 use crate::run::references;
+use crate::run::supervisor_state::SupervisorState;
 
 /// How long a service must be inactive before it counts as finished.
 pub(super) fn learned_settle_time(context: &UnitContext, spec: &StateSpec) -> Duration {
     rest::settle_time(&context.supervisor().status(), spec.settle_time())
 }
 
-pub(super) fn inherit_pauses(context: &UnitContext, references: &[History]) {
+pub(super) fn inherit_pauses(supervisor: &SupervisorState, references: &[History]) {
     for pause in references.iter().map(footprints::longest_pause) {
-        context.supervisor().observe(Observation::FootprintPause(pause));
+        supervisor.observe(Observation::FootprintPause(pause));
     }
 }
 
@@ -65,11 +66,11 @@ pub(in crate::run) async fn wait_until_finished(context: &UnitContext) -> Result
     let mut quiet = QuietPeriod::from_now(context, Writes::new());
     tokio::select! {
         biased;
-        () = references::wait_for_end(context) => {}
+        () = references::wait_for_end(&context.unit, context.progress(), &context.deadline) => {}
         _ = join(quiet.follow(context, spec), early_finding::show(context, spec)) => {}
     }
     let fault_free_runs = context.fault_free_runs();
-    inherit_pauses(context, &fault_free_runs);
+    inherit_pauses(context.supervisor(), &fault_free_runs);
     // In another order, the service need not write what those runs did.
     let expected = if spec.schedule.is_some() { &[] } else { fault_free_runs.as_slice() };
     let finishing = Finishing::new(context, spec, expected, quiet);
@@ -79,7 +80,7 @@ pub(in crate::run) async fn wait_until_finished(context: &UnitContext) -> Result
         context.recorder.record(Event::Listening { ports: plain::listening_ports(context) });
     }
     if is_plain(context, spec) {
-        references::note_settled_plainly(context);
+        references::note_settled_plainly(context.progress());
     }
     Ok(())
 }

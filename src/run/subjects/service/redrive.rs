@@ -34,11 +34,11 @@ pub(super) async fn republish_dead_letters(
     if !has_dlq || unit.faults.is_empty() || producer.is_none() && unit.subscriptions().is_empty() {
         return Ok(false);
     }
-    references::wait_for_end(context).await;
+    references::wait_for_end(&context.unit, context.progress(), &context.deadline).await;
     let references = context.fault_free_runs();
     let Some(reference) = references.first() else { return Ok(false) };
     let mut tables = effects::snapshot(&context.effect_sources(), check).await?;
-    super::api::attribution::add_to_rows(context, &mut tables);
+    super::api::attribution::add_to_rows(&context.unit, context.supervisor(), &mut tables);
     let events: Vec<String> = diverted_events(tables.iter(), reference).into_iter().collect();
     if events.is_empty() {
         return Ok(false);

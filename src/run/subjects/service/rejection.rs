@@ -200,7 +200,9 @@ fn add_publishes(evidence: &mut Evidence, context: &UnitContext) {
         let topic = &write.topic;
         let events = write.events.iter().filter_map(|id| ordinal_of(id)).count();
         let is_routine = write.before_delivery && events == 0;
-        let is_compared = find_setting(context, topic, |program| &program.outputs).is_some();
+        let is_compared =
+            find_setting(&context.unit, &context.names, topic, |program| &program.outputs)
+                .is_some();
         if is_routine || is_compared || *topic == context.names.source {
             continue;
         }

@@ -3,10 +3,15 @@
 use crate::completion::observation::Observation;
 use crate::evidence::event::Process;
 use crate::run::context::UnitContext;
+use crate::run::supervisor_state::SupervisorState;
 
-pub(in crate::run) fn note_request(context: &UnitContext, process: &Process, events: &[String]) {
+pub(in crate::run) fn note_request(
+    supervisor: &SupervisorState,
+    process: &Process,
+    events: &[String],
+) {
     if !events.is_empty() {
-        context.supervisor().observe(Observation::Request { process, events });
+        supervisor.observe(Observation::Request { process, events });
     }
 }
 
@@ -23,7 +28,7 @@ pub(in crate::run) fn begin_call<'a>(
         return None;
     }
     if let Some(process) = process {
-        note_request(context, process, events);
+        note_request(context.supervisor(), process, events);
     }
     context.supervisor().observe(Observation::CallBegan);
     Some(PendingCall(context))

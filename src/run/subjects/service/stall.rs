@@ -11,6 +11,7 @@ use crate::completion::decision::Decision;
 use crate::completion::rules::stall;
 use crate::run::context::UnitContext;
 use crate::run::supervisor::note_decision;
+use crate::run::supervisor_state::SupervisorState;
 use crate::wait;
 
 #[derive(Debug, Default)]
@@ -27,23 +28,23 @@ enum Backlog {
     BetweenServices,
 }
 
-fn backlog_of(context: &UnitContext) -> MutexGuard<'_, Option<Backlog>> {
-    let watch = &context.supervisor().backlog;
+fn backlog_of(supervisor: &SupervisorState) -> MutexGuard<'_, Option<Backlog>> {
+    let watch = &supervisor.backlog;
     watch.backlog.lock()
 }
 
 /// Hold the guard while the broker is asked for a backlog.
 pub(super) async fn begin_query(context: &UnitContext) -> AsyncMutexGuard<'_, ()> {
     let turn = context.supervisor().backlog.turn.lock().await;
-    *backlog_of(context) = None;
+    *backlog_of(context.supervisor()) = None;
     turn
 }
 
 /// The unit waits for this destination, or else for a topic between or inside services.
-pub(super) fn note_backlog(context: &UnitContext, destination: Option<&str>) {
+pub(super) fn note_backlog(supervisor: &SupervisorState, destination: Option<&str>) {
     let backlog =
         destination.map_or(Backlog::BetweenServices, |name| Backlog::Destination(name.to_owned()));
-    *backlog_of(context) = Some(backlog);
+    *backlog_of(supervisor) = Some(backlog);
 }
 
 /// Runs until the unit is halted or ends.
@@ -51,7 +52,7 @@ pub(in crate::run) async fn watch(context: &UnitContext) {
     while context.unit.state_check().is_some() && context.progress().halt_reason().is_none() {
         wait::sleep_until(Instant::now() + context.poll_interval()).await;
         let _turn = context.supervisor().backlog.turn.lock().await;
-        let backlog = backlog_of(context).take();
+        let backlog = backlog_of(context.supervisor()).take();
         match backlog {
             None => {}
             Some(Backlog::BetweenServices) => halt_if_stalled(context, None),

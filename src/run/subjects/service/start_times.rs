@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 use super::fast_start;
 use crate::env::round::PerRound;
 use crate::evidence::event::Process;
-use crate::run::context::UnitContext;
 use crate::suite::program::ProgramSpec;
 
 /// In the order in which they began.
@@ -18,15 +17,15 @@ struct Start {
     subscribed: Option<Instant>,
 }
 
-pub(super) fn note_spawn(context: &UnitContext, process: &Process, program: &ProgramSpec) {
+pub(super) fn note_spawn(unit_tag: &str, process: &Process, program: &ProgramSpec) {
     if !program.fast_start && fast_start::jar_command(program).is_ok() {
-        let tag = format!("{}/{process}", context.tag);
+        let tag = format!("{}/{process}", unit_tag);
         STARTS.lock().push(Start { tag, began: Instant::now(), subscribed: None });
     }
 }
 
-pub(super) fn note_started(context: &UnitContext, process: &Process) {
-    let tag = format!("{}/{process}", context.tag);
+pub(super) fn note_started(unit_tag: &str, process: &Process) {
+    let tag = format!("{}/{process}", unit_tag);
     if let Some(start) = STARTS.lock().iter_mut().rfind(|start| start.tag == tag) {
         start.subscribed = Some(Instant::now());
     }

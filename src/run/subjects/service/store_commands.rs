@@ -44,7 +44,9 @@ impl StoreCommands for UnitContext {
             built.map_err(|error| CommandError::Failed(format!("cannot start: {error}")))?;
         let tag = format!("{}/{process}", self.tag);
         let outcome = run_to_end(&self.spawner, built.clone(), tag.clone(), STORE_TIMEOUT).await;
-        if launches::take_tls_failure(&launches::of(self, &process)) && outcome.is_err() {
+        if launches::take_tls_failure(&launches::of(self.supervisor(), &self.tag, &process))
+            && outcome.is_err()
+        {
             return run_to_end(&self.spawner, built, tag, STORE_TIMEOUT).await;
         }
         outcome

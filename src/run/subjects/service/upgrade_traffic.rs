@@ -4,40 +4,43 @@
 use std::time::Instant;
 
 use crate::completion::limits::{UPGRADE_CATCH_UP, UPGRADE_EVENT_INTERVAL};
+use crate::evidence::Recorder;
 use crate::evidence::event::Event;
 use crate::faults::injection::Injection;
 use crate::faults::target::SwapStep;
 use crate::names::event_id::event_id;
+use crate::plan::Unit;
 use crate::run::context::UnitContext;
+use crate::run::progress::UnitProgress;
 use crate::spec::FaultSpec;
 use crate::wait;
 
 /// Holds most of the workload back, before any producer starts.
-pub(in crate::run) fn prepare(context: &UnitContext) {
-    if let Some(events) = context.unit.events_before_upgrade() {
-        context.progress().feed.allow_up_to(events);
+pub(in crate::run) fn prepare(unit: &Unit, progress: &UnitProgress) {
+    if let Some(events) = unit.events_before_upgrade() {
+        progress.feed.allow_up_to(events);
     }
 }
 
-fn swap_ids(context: &UnitContext) -> Vec<&str> {
-    let swaps = context.unit.faults.iter().filter(|fault| matches!(fault, FaultSpec::Swap(_)));
+fn swap_ids(unit: &Unit) -> Vec<&str> {
+    let swaps = unit.faults.iter().filter(|fault| matches!(fault, FaultSpec::Swap(_)));
     swaps.map(FaultSpec::id).collect()
 }
 
 /// The last event of a step. `None` if the workload is not spread.
-fn last_event_of(context: &UnitContext, step: SwapStep<'_>) -> Option<u32> {
-    let first = context.unit.events_before_upgrade()?;
-    let swaps = swap_ids(context);
+fn last_event_of(unit: &Unit, step: SwapStep<'_>) -> Option<u32> {
+    let first = unit.events_before_upgrade()?;
+    let swaps = swap_ids(unit);
     let steps_so_far = swaps.iter().position(|id| *id == step.fault)? * step.steps + step.number;
     // The last event of all follows the last step, and shows that the service still works.
-    let spread = context.unit.workload.events.saturating_sub(first + 1) as usize;
+    let spread = unit.workload.events.saturating_sub(first + 1) as usize;
     Some(first + (spread * steps_so_far / (swaps.len() * step.steps)) as u32)
 }
 
 /// Half of a step's events wait until the server has stopped. A Pulsar cluster has about three for
 /// each step, which would otherwise all be handled before a slow shutdown has ended.
 pub(in crate::run) async fn publish_steadily(context: &UnitContext, step: SwapStep<'_>) {
-    let Some(last) = last_event_of(context, step) else { return };
+    let Some(last) = last_event_of(&context.unit, step) else { return };
     let released = context.progress().feed.held_back_after().unwrap_or(last);
     release_at_intervals(context, released.midpoint(last)).await;
     step.stopped.notified().await;
@@ -47,19 +50,19 @@ pub(in crate::run) async fn publish_steadily(context: &UnitContext, step: SwapSt
 async fn release_at_intervals(context: &UnitContext, last: u32) {
     while context.progress().feed.held_back_after().is_some_and(|released| released < last) {
         wait::sleep_until(Instant::now() + UPGRADE_EVENT_INTERVAL).await;
-        release_next(context, last);
+        release_next(context.progress(), &context.recorder, last);
     }
 }
 
 pub(in crate::run) async fn end_step(context: &UnitContext, step: SwapStep<'_>) {
-    let Some(last) = last_event_of(context, step) else { return };
+    let Some(last) = last_event_of(&context.unit, step) else { return };
     context.deadline.note_progress();
-    while release_next(context, last) {}
+    while release_next(context.progress(), &context.recorder, last) {}
     if step.number < step.steps {
         return;
     }
-    if swap_ids(context).last() == Some(&step.fault) {
-        while release_next(context, context.unit.workload.events) {}
+    if swap_ids(&context.unit).last() == Some(&step.fault) {
+        while release_next(context.progress(), &context.recorder, context.unit.workload.events) {}
         return context.progress().feed.allow_up_to(u32::MAX);
     }
     // The old version must get data that the service has written to the new one.
@@ -68,12 +71,12 @@ pub(in crate::run) async fn end_step(context: &UnitContext, step: SwapStep<'_>) 
 }
 
 /// Returns false if the events up to `last` are released already.
-fn release_next(context: &UnitContext, last: u32) -> bool {
-    let feed = &context.progress().feed;
+fn release_next(progress: &UnitProgress, recorder: &Recorder, last: u32) -> bool {
+    let feed = &progress.feed;
     let Some(released) = feed.held_back_after().filter(|released| *released < last) else {
         return false;
     };
-    context.recorder.record(Event::Released { event: event_id(released + 1) });
+    recorder.record(Event::Released { event: event_id(released + 1) });
     feed.allow_up_to(released + 1);
     true
 }

@@ -7,8 +7,10 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use crate::evidence::event::{CallResult, Event, Exit, FailpointHit, Process};
 use crate::faults::target::Progress;
 use crate::names::{CallOutcome, Cause, Failpoint, Operation, Role};
+use crate::plan::Unit;
 use crate::run::context::{UnitContext, abort, abort_with, count_delivery};
 use crate::run::hello::{Hello, PlannedClient};
+use crate::run::progress::UnitProgress;
 use crate::run::triggers::failpoint;
 use crate::run::{supervisor, workload};
 use crate::spec::kill::SIGKILL;
@@ -113,15 +115,16 @@ fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) {
 
 /// Describes a message that is out of order or refers to an unknown event.
 fn find_violation(
-    context: &UnitContext,
+    unit: &Unit,
+    progress: &UnitProgress,
     process: &Process,
     message: &FromWorker,
 ) -> Option<String> {
-    if context.progress().has_sent_bye(process) {
+    if progress.has_sent_bye(process) {
         return Some(String::from("sent a message after `bye`"));
     }
     let is_hello = matches!(message, FromWorker::Hello { .. });
-    if is_hello != context.progress().awaits_hello(process) {
+    if is_hello != progress.awaits_hello(process) {
         let problem = if is_hello { "sent `hello` twice" } else { "sent a message before `hello`" };
         return Some(String::from(problem));
     }
@@ -129,7 +132,7 @@ fn find_violation(
         FromWorker::At { event, .. } | FromWorker::Result { event: Some(event), .. } => event,
         _ => return None,
     };
-    if workload::is_known(&context.unit, event) {
+    if workload::is_known(unit, event) {
         return None;
     }
     let escaped: String = event.chars().take(40).flat_map(char::escape_default).collect();
@@ -137,7 +140,7 @@ fn find_violation(
 }
 
 fn on_message(context: &Arc<UnitContext>, process: Process, message: FromWorker) {
-    if let Some(violation) = find_violation(context, &process, &message) {
+    if let Some(violation) = find_violation(&context.unit, context.progress(), &process, &message) {
         return abort_for_violation(context, process, violation);
     }
     match message {

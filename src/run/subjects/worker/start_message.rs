@@ -3,10 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::brokers::UnitNames;
 use crate::effects::postgres::outbox::outbox_table_name;
 use crate::evidence::event::Process;
 use crate::names::{BrokerKind, Properties, Role};
+use crate::plan::Unit;
 use crate::run::context::UnitContext;
+use crate::run::progress::UnitProgress;
 use crate::run::{feed, outbox, workload};
 use crate::spec::{EventRef, FaultSpec};
 use crate::suite::handler::rules_matching_event;
@@ -49,23 +52,23 @@ pub(in crate::run) fn with_workload(
         }),
         provider: provider(context, spec),
         source: source(context, spec, &destination),
-        target: target(context, spec),
+        target: target(&context.names, spec),
         dead_letter: spec.dead_letter.as_ref().map(|policy| DeadLetterConfig {
             topic: context.names.dead_letter.clone(),
             mode: policy.mode,
             max_deliveries: policy.max_deliveries,
             on_failure: policy.on_failure,
         }),
-        options: client_options(context, spec, &qualified_name),
-        behaviour: behaviour(context, spec),
-        armed: armed_failpoints(context, name),
+        options: client_options(&context.unit, spec, &qualified_name),
+        behaviour: behaviour(&context.unit, spec),
+        armed: armed_failpoints(&context.unit, context.progress(), name),
         workload: items,
         redrive: spec.redrive.as_ref().map(|redrive| RedriveConfig {
             id: workload::REDRIVE_ID.to_owned(),
             pilot: redrive.pilot,
             rate_per_s: redrive.rate_per_s,
         }),
-        outbox: outbox::owner(context, name)
+        outbox: outbox::owner(&context.unit, name)
             .map(|owner| OutboxConfig { table: outbox_table_name(owner) }),
     }
 }
@@ -84,9 +87,13 @@ fn work_items(
     match spec.role {
         Role::Producer if feed::streams_to(context, spec) => Vec::new(),
         Role::Producer => feed::all_items(context, spec),
-        Role::Application => {
-            outbox::assigned_items(context, name, process, feed::all_items(context, spec))
-        }
+        Role::Application => outbox::assigned_items(
+            &context.unit,
+            context.progress(),
+            name,
+            process,
+            feed::all_items(context, spec),
+        ),
         Role::Consumer | Role::Redriver | Role::Reconciler | Role::Relay => Vec::new(),
     }
 }
@@ -119,29 +126,29 @@ fn source(context: &UnitContext, spec: &WorkerSpec, destination: &str) -> Option
     })
 }
 
-fn target(context: &UnitContext, spec: &WorkerSpec) -> Option<TargetConfig> {
+fn target(names: &UnitNames, spec: &WorkerSpec) -> Option<TargetConfig> {
     match spec.role {
         Role::Consumer | Role::Reconciler => None,
         Role::Producer | Role::Redriver | Role::Application | Role::Relay => {
-            Some(TargetConfig { topic: context.names.source.clone() })
+            Some(TargetConfig { topic: names.source.clone() })
         }
     }
 }
 
 /// The worker's options for this broker, with the placeholder `{worker}` filled in.
-fn client_options(context: &UnitContext, spec: &WorkerSpec, qualified_name: &str) -> Properties {
-    let options = spec.options.get(&context.unit.broker).into_iter().flatten();
+fn client_options(unit: &Unit, spec: &WorkerSpec, qualified_name: &str) -> Properties {
+    let options = spec.options.get(&unit.broker).into_iter().flatten();
     options.map(|(key, value)| (key.clone(), value.replace("{worker}", qualified_name))).collect()
 }
 
 /// The handler rules of each event that has any.
-fn behaviour(context: &UnitContext, spec: &WorkerSpec) -> BehaviourTable {
-    let workload = &context.unit.workload;
+fn behaviour(unit: &Unit, spec: &WorkerSpec) -> BehaviourTable {
+    let workload = &unit.workload;
     let selected: BTreeSet<u32> =
         spec.handler.iter().flat_map(|rule| rule.of.ordinals(workload, workload.events)).collect();
     let mut events = BTreeMap::new();
     for ordinal in selected {
-        for id in workload::possible_ids(&context.unit, ordinal) {
+        for id in workload::possible_ids(unit, ordinal) {
             let rules = rules_matching_event(&spec.handler, ordinal, workload);
             let rules: Vec<_> = rules.map(BehaviourRule::from_handler_rule).collect();
             if !rules.is_empty() {
@@ -153,13 +160,13 @@ fn behaviour(context: &UnitContext, spec: &WorkerSpec) -> BehaviourTable {
 }
 
 /// The failpoints at which this worker must pause, for the faults that are still pending.
-fn armed_failpoints(context: &UnitContext, name: &str) -> Vec<ArmedFailpoint> {
-    let faults = context.unit.faults.iter();
+fn armed_failpoints(unit: &Unit, progress: &UnitProgress, name: &str) -> Vec<ArmedFailpoint> {
+    let faults = unit.faults.iter();
     faults
         .filter(|fault| match fault {
             // After its trigger, a barrier still waits for the other processes.
-            FaultSpec::Barrier(_) => !context.progress().is_fault_finished(fault.id()),
-            _ => !context.progress().is_triggered(fault.id()),
+            FaultSpec::Barrier(_) => !progress.is_fault_finished(fault.id()),
+            _ => !progress.is_triggered(fault.id()),
         })
         .filter_map(|fault| fault.pause_for(name))
         .map(|trigger| ArmedFailpoint {

@@ -3,8 +3,9 @@
 use super::step::{ActiveStep, Healing};
 use crate::evidence::event::FaultStage;
 use crate::names::event_id::event_id;
-use crate::run::context::UnitContext;
+use crate::plan::Unit;
 use crate::run::feed;
+use crate::run::progress::UnitProgress;
 
 impl ActiveStep {
     pub(crate) async fn publish_duplicate(&self) -> Healing {
@@ -17,8 +18,8 @@ impl ActiveStep {
                  `streamed_workload`, such as the Rust worker, can add a duplicate",
             );
         }
-        self.wait_for_reaction(|| choose_event(context).is_some()).await;
-        let Some(ordinal) = choose_event(context) else {
+        self.wait_for_reaction(|| choose_event(&context.unit, progress).is_some()).await;
+        let Some(ordinal) = choose_event(&context.unit, progress) else {
             return self.record_not_injected("the consumer has handled no event to publish again");
         };
         if progress.feed.is_fully_sent() {
@@ -40,9 +41,8 @@ impl ActiveStep {
 
 /// Chooses an event that the consumer has handled. It must have exactly one acknowledged publish
 /// and no other planned, so that a second acknowledgment is this step's.
-fn choose_event(context: &UnitContext) -> Option<u32> {
-    let progress = context.progress();
-    let workload = &context.unit.workload;
+fn choose_event(unit: &Unit, progress: &UnitProgress) -> Option<u32> {
+    let workload = &unit.workload;
     let reached = progress.chaos.lock().scheduler.events_reached;
     candidates(reached, workload.keys, progress.feed.planned_count()).find(|ordinal| {
         let is_handled = progress.chaos.lock().scheduler.has_handled(*ordinal);

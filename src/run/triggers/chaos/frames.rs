@@ -11,8 +11,10 @@ use crate::evidence::event::{FaultStage, Process};
 use crate::names::event_id::{event_id, ordinal_of};
 use crate::names::interaction::{Dependency, Operation};
 use crate::names::{SQL, ServerKind, kind_matches};
+use crate::plan::Unit;
 use crate::proxy::{FrameInjection, ProxyAction};
 use crate::run::context::UnitContext;
+use crate::run::progress::UnitProgress;
 use crate::run::triggers::frame_receipt;
 use crate::spec::chaos::{ChaosSpec, SqlRequest, Step, StepFrame, StepKind};
 use crate::wire::operation::Meaning;
@@ -52,13 +54,13 @@ fn fails_requests(step: &Step, server: ServerKind, kind: &str) -> bool {
 
 /// Returns the proxy's action if an active step makes this request fail.
 fn fail_request(
-    context: &UnitContext,
+    progress: &UnitProgress,
     server: ServerKind,
     frame: &Frame,
     meaning: &Meaning,
     is_from_consumer: bool,
 ) -> Option<FrameInjection> {
-    let mut state = context.progress().chaos.lock();
+    let mut state = progress.chaos.lock();
     // Health checks and start-up queries keep working, if event ids tell them apart.
     let handles_event = !frame.events.is_empty() || !state.scheduler.commits_have_ids;
     let (id, step) = state.awaiting_request.iter().find(|(_, step)| {
@@ -77,13 +79,13 @@ fn fail_request(
     Some(FrameInjection { fault, does: ProxyAction::from_frame_action(action, None) })
 }
 
-fn event_ordinals(context: &UnitContext, frame: &Frame) -> Vec<u32> {
+fn event_ordinals(unit: &Unit, frame: &Frame) -> Vec<u32> {
     let ordinals = frame.events.iter().filter_map(|event| ordinal_of(event));
-    ordinals.filter(|ordinal| *ordinal <= context.unit.workload.events).collect()
+    ordinals.filter(|ordinal| *ordinal <= unit.workload.events).collect()
 }
 
-fn receipt(context: &UnitContext, process: &Process, frame: &Frame, copies: u32) -> FaultStage {
-    let ordinals = event_ordinals(context, frame).into_iter().take(EVENTS_PER_RECEIPT);
+fn receipt(unit: &Unit, process: &Process, frame: &Frame, copies: u32) -> FaultStage {
+    let ordinals = event_ordinals(unit, frame).into_iter().take(EVENTS_PER_RECEIPT);
     frame_receipt(process, frame, ordinals.map(event_id).collect(), copies)
 }
 
@@ -98,13 +100,13 @@ pub(in crate::run) fn on_frame(
     let spec = context.unit.chaos()?;
     let progress = context.progress();
     let is_from_consumer = context.worker_name(process) == spec.worker;
-    let failure = fail_request(context, server, frame, meaning, is_from_consumer);
+    let failure = fail_request(context.progress(), server, frame, meaning, is_from_consumer);
     let Some(kind) = classify(server, meaning) else { return failure };
     let is_target = is_from_consumer && progress.exit_status(process).is_none();
     if !is_target || !progress.has_phase_begun(&spec.in_phase) {
         return failure;
     }
-    let ordinals = event_ordinals(context, frame);
+    let ordinals = event_ordinals(&context.unit, frame);
     let received = progress.events_received();
     if failure.is_some() {
         // A refused offset commit may be the only frame that refers to its events.
@@ -119,7 +121,7 @@ pub(in crate::run) fn on_frame(
         _ => (ProxyAction::Pause, 0),
     };
     let injection = FrameInjection { fault: entry.id.clone(), does: action };
-    let receipt = receipt(context, process, frame, copies);
+    let receipt = receipt(&context.unit, process, frame, copies);
     step::start(context, entry, Some(process.clone()), Some(receipt));
     Some(injection)
 }
@@ -140,7 +142,7 @@ pub(in crate::run) fn on_applied(
     frame: &Frame,
     copies: u32,
 ) {
-    let receipt = receipt(context, process, frame, copies);
+    let receipt = receipt(&context.unit, process, frame, copies);
     let mut state = context.progress().chaos.lock();
     let receipts = match injection.does {
         ProxyAction::Delay(_) | ProxyAction::HoldAndSever | ProxyAction::Pause => {

@@ -5,23 +5,25 @@ use super::to_duration;
 use crate::effects::http::Call;
 use crate::evidence::event::Process;
 use crate::faults;
-use crate::run::context::UnitContext;
+use crate::run::progress::UnitProgress;
 use crate::run::subjects::service::handover;
+use crate::run::subjects::service::observed::Services;
 use crate::spec::chaos::StepKind;
 
-pub(in crate::run::triggers) fn awaits_call(context: &UnitContext) -> bool {
-    let state = context.progress().chaos.lock();
+pub(in crate::run::triggers) fn awaits_call(progress: &UnitProgress) -> bool {
+    let state = progress.chaos.lock();
     state.awaiting_request.values().any(|step| step.fault == StepKind::Http)
 }
 
 /// Gives the call to a step that waits for one. Returns the call if no step takes it.
-pub(in crate::run::triggers) fn offer(context: &UnitContext, call: Call) -> Option<Call> {
-    let Some(spec) = context.unit.chaos() else { return Some(call) };
+pub(in crate::run::triggers) fn offer(services: Services<'_>, call: Call) -> Option<Call> {
+    let Some(spec) = services.unit.chaos() else { return Some(call) };
     let caller = call.process.clone();
-    let Some(process) = caller.filter(|process| context.worker_name(process) == spec.worker) else {
+    let Some(process) = caller.filter(|process| services.worker_name(process) == spec.worker)
+    else {
         return Some(call);
     };
-    let mut state = context.progress().chaos.lock();
+    let mut state = services.progress.chaos.lock();
     let waiting =
         state.awaiting_request.iter().find_map(|(id, step)| Some((id.clone(), step.action?)));
     let Some((id, action)) = waiting else { return Some(call) };

@@ -15,6 +15,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
 use self::scheduler::{ScheduledStep, StepScheduler};
+use crate::brokers::UnitNames;
 use crate::checks::CheckSpec;
 use crate::effects::http::Call;
 use crate::evidence::History;
@@ -251,7 +252,8 @@ async fn drive(context: &Arc<UnitContext>, spec: &ChaosSpec) {
             // A restart would hide a consumer that hangs on an event that it has received.
             let is_idle = last_change.elapsed() > CONSUMER_IDLE_TIME
                 && has_caught_up
-                && counters.effects >= total_required_effects(context, counters.confirmed);
+                && counters.effects
+                    >= total_required_effects(&context.unit, &context.names, counters.confirmed);
             if !has_resent && lacks_events && unit.state_check().is_some() {
                 has_resent = true;
                 chaos.close();
@@ -379,10 +381,10 @@ async fn resend(context: Arc<UnitContext>) {
     }
 }
 
-fn total_required_effects(context: &UnitContext, confirmed: u64) -> u64 {
-    let poison = context.unit.workload.poison.len() as u64;
-    let destinations = context.names.destinations.len() as u64;
-    required_effects(&context.unit.checks, confirmed, poison) * destinations
+fn total_required_effects(unit: &Unit, names: &UnitNames, confirmed: u64) -> u64 {
+    let poison = unit.workload.poison.len() as u64;
+    let destinations = names.destinations.len() as u64;
+    required_effects(&unit.checks, confirmed, poison) * destinations
 }
 
 /// A lower bound on the effects that the checks require of each destination.

@@ -17,8 +17,10 @@ use crate::faults::target::Proxy;
 use crate::names::interaction::{CLAIM, Dependency, Interaction, Operation};
 use crate::names::unique_names::UniqueNames;
 use crate::names::{ServerKind, kind_matches};
+use crate::plan::Unit;
 use crate::proxy::{FrameInjection, ProxyAction};
 use crate::run::context::UnitContext;
+use crate::run::progress::UnitProgress;
 use crate::run::subjects::service::api::attribution;
 use crate::run::triggers::{check_injection, frame_receipt};
 use crate::run::{subjects, workload};
@@ -30,8 +32,8 @@ use crate::wire::operation::{FrameOperation, Meaning, Side};
 use crate::wire::{self, Frame, refusal};
 
 /// The kinds of frame that the unit's faults must see before they are forwarded.
-pub(in crate::run) fn wanted_kinds(context: &UnitContext, server: ServerKind) -> BTreeSet<String> {
-    let faults = &context.unit.faults;
+pub(in crate::run) fn wanted_kinds(unit: &Unit, server: ServerKind) -> BTreeSet<String> {
+    let faults = &unit.faults;
     let is_awaited = |kind: &String| {
         let mut names = faults.iter().filter_map(|fault| fault.triggering_frame()?.0.get(&server));
         names.any(|name| kind_matches(kind, name))
@@ -88,7 +90,7 @@ pub(in crate::run) fn on_operations(
     frame: &Frame,
     meaning: &Meaning,
 ) -> Option<FrameInjection> {
-    if let Some(fault) = fault_refusing(context, process, frame) {
+    if let Some(fault) = fault_refusing(&context.unit, context.progress(), process, frame) {
         return Some(FrameInjection { fault: fault.id.clone(), does: ProxyAction::Refuse });
     }
     if meaning.operations.is_empty() || !is_service(context, process) {
@@ -125,15 +127,16 @@ fn to_claim<'a>(mut commit: Request<'a>, meaning: &Meaning) -> Option<Request<'a
 
 /// A fetch names no event, so it is no operation. Its fault has begun at a delivery.
 fn fault_refusing<'a>(
-    context: &'a UnitContext,
+    unit: &'a Unit,
+    progress: &'a UnitProgress,
     process: &Process,
     frame: &Frame,
 ) -> Option<&'a InteractionFault> {
-    faults_of(context).find(|fault| {
+    faults_of(unit).find(|fault| {
         fault.refuses_fetches()
             && refusal::is_fetch(&frame.kind)
             && process.belongs_to(&fault.at.worker)
-            && context.progress().is_frame_held(&fault.id)
+            && progress.is_frame_held(&fault.id)
     })
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::{POLL_INTERVAL, faults_of};
 use crate::names::Role;
 use crate::run::context::UnitContext;
+use crate::run::progress::UnitProgress;
 use crate::run::subjects::service::api::sender;
 use crate::run::{feed, subjects};
 use crate::spec::interaction::InteractionFault;
@@ -13,7 +14,8 @@ use crate::wait::{self, PollOutcome};
 
 /// Holds the events back, before any producer starts.
 pub(in crate::run) fn prepare(context: &Arc<UnitContext>) {
-    let held_back = faults_of(context).find_map(|fault| Some((fault.clone(), fault.later_events?)));
+    let held_back =
+        faults_of(&context.unit).find_map(|fault| Some((fault.clone(), fault.later_events?)));
     let Some((fault, count)) = held_back else { return };
     let is_streamed = context.unit.workers.values().any(|spec| feed::streams_to(context, spec));
     if !is_streamed && !context.unit.takes_requests() {
@@ -32,13 +34,13 @@ async fn publish_if_idle(context: &UnitContext, fault: &InteractionFault) {
     let deadline = context.deadline.clone();
     let _ = wait::until("a fault", deadline, context.poll_interval(), || async {
         let is_idle = (progress.events_received() > 0 || sender::sent_count(context) > 0)
-            && !faults_of(context).any(is_active)
+            && !faults_of(&context.unit).any(is_active)
             && subjects::of_role(context, Role::Consumer).is_idle();
         PollOutcome::when(is_idle || progress.is_triggered(&fault.id), String::new)
     })
     .await;
     if !progress.is_triggered(&fault.id) {
-        publish_all(context, fault);
+        publish_all(context.progress(), fault);
     }
 }
 
@@ -62,8 +64,8 @@ pub(in crate::run) async fn publish_all_but_last(context: &UnitContext) {
     let _ = published.await;
 }
 
-pub(super) fn publish_all(context: &UnitContext, fault: &InteractionFault) {
+pub(super) fn publish_all(progress: &UnitProgress, fault: &InteractionFault) {
     if fault.later_events.is_some() {
-        context.progress().feed.allow_up_to(u32::MAX);
+        progress.feed.allow_up_to(u32::MAX);
     }
 }

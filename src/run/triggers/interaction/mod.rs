@@ -21,6 +21,7 @@ use crate::faults::target::{Probes, Progress};
 use crate::names::event_id::event_id;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::names::{BrokerKind, Role};
+use crate::plan::Unit;
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::{handover, pipeline};
 use crate::spec::FaultSpec;
@@ -53,7 +54,7 @@ struct Request<'a> {
 pub(in crate::run) fn is_observed(context: &UnitContext) -> bool {
     let unit = &context.unit;
     let is_compared = unit.state_check().is_some() && unit.chaos().is_none();
-    is_compared || faults_of(context).next().is_some()
+    is_compared || faults_of(&context.unit).next().is_some()
 }
 
 /// Whether the unit's services have lately done nothing that a server would show.
@@ -69,8 +70,8 @@ pub(in crate::run) async fn wait_for_traffic(context: &UnitContext) {
     let _ = wait::until("a request", end, POLL_INTERVAL, has_traffic).await;
 }
 
-fn faults_of(context: &UnitContext) -> impl Iterator<Item = &InteractionFault> {
-    context.unit.faults.iter().filter_map(FaultSpec::as_interaction)
+fn faults_of(unit: &Unit) -> impl Iterator<Item = &InteractionFault> {
+    unit.faults.iter().filter_map(FaultSpec::as_interaction)
 }
 
 /// Logs a request, and returns the fault that applies to it, which it may start.
@@ -96,7 +97,7 @@ fn on_request<'a>(
     if is_counted {
         let now_us = context.recorder.now_us();
         log.count(request.process, &request.interaction, &request.events, now_us);
-        if handover::has_rejoined(context, request.process) {
+        if handover::has_rejoined(context.supervisor(), request.process) {
             log.count_after_rejoin(&request.interaction);
         }
     } else if counts_responses {
@@ -117,8 +118,8 @@ fn trigger<'a>(
         broker: context.unit.broker,
         process,
         worker: context.worker_name(process),
-        has_rejoined: handover::has_rejoined(context, process),
-        is_rebalancing: handover::is_rebalancing(context, process),
+        has_rejoined: handover::has_rejoined(context.supervisor(), process),
+        is_rebalancing: handover::is_rebalancing(context.progress(), context.supervisor(), process),
     };
     match selector.select(&context.unit.faults, view)? {
         Selected::Starts(fault) => {
@@ -190,7 +191,7 @@ fn run_injector(
             proxies.close_connections(&process);
         }
         if let Some(spec) = fault.as_interaction() {
-            later_events::publish_all(&context, spec);
+            later_events::publish_all(context.progress(), spec);
             context.progress().release_frame(&spec.id);
         }
         finish(&context, fault.id());
@@ -234,7 +235,9 @@ async fn wait_for_release(context: &UnitContext, fault: &InteractionFault, proce
     let deadline =
         if is_paced { (Instant::now() + PACED_WAIT).into() } else { context.deadline.clone() };
     let released = wait::until("the end of a hold", deadline, POLL_INTERVAL, || async {
-        let waits = is_held() || is_paced && handover::is_rebalancing(context, process);
+        let waits = is_held()
+            || is_paced
+                && handover::is_rebalancing(context.progress(), context.supervisor(), process);
         PollOutcome::when(!waits, String::new)
     });
     // The injector records whether its hold was complete.

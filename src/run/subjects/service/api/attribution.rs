@@ -7,7 +7,9 @@ use crate::evidence::event::Process;
 use crate::evidence::event::table::Table;
 use crate::names::event_id::{event_id, ordinal_of};
 use crate::names::interaction::{Dependency, Interaction, Operation};
+use crate::plan::Unit;
 use crate::run::context::UnitContext;
+use crate::run::supervisor_state::SupervisorState;
 use crate::wire::generated_ids::json_fields;
 use crate::wire::operation::Side;
 
@@ -73,10 +75,10 @@ fn is_for_requests(context: &UnitContext, write: &Interaction) -> bool {
 }
 
 pub(in crate::run) fn event_of_message(
-    context: &UnitContext,
+    supervisor: &SupervisorState,
     message: &StoredMessage,
 ) -> Option<String> {
-    let ids = &context.supervisor().api.ids;
+    let ids = &supervisor.api.ids;
     let value = message.value.as_deref().unwrap_or_default();
     let named = message.event.clone().filter(|event| ordinal_of(event).is_some());
     named
@@ -85,11 +87,11 @@ pub(in crate::run) fn event_of_message(
 }
 
 /// The values must not be concealed yet.
-pub(in crate::run) fn add_to_rows(context: &UnitContext, tables: &mut [Table]) {
-    for table in tables.iter_mut().filter(|_| context.unit.takes_requests()) {
+pub(in crate::run) fn add_to_rows(unit: &Unit, supervisor: &SupervisorState, tables: &mut [Table]) {
+    for table in tables.iter_mut().filter(|_| unit.takes_requests()) {
         let name = (!table.kind.is_topic()).then_some(table.name.as_str());
         for row in table.rows.iter_mut().flatten().filter(|row| row.events.is_empty()) {
-            row.events.extend(context.supervisor().api.ids.event_of_row(name, &row.values));
+            row.events.extend(supervisor.api.ids.event_of_row(name, &row.values));
         }
     }
 }

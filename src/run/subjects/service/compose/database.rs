@@ -5,9 +5,9 @@ use std::sync::Once;
 use crate::containers::compose::database::DatabaseSettings;
 use crate::containers::compose::database::seed::SeedOptions;
 use crate::containers::compose::stack::Stack;
+use crate::effects::postgres::UnitDatabase;
 use crate::env::EnvError;
 use crate::plan::Unit;
-use crate::run::context::UnitContext;
 use crate::run::servers::private_copies::PrivateCopy;
 use crate::run::servers::seeds::SeedRequest;
 use crate::run::servers::{ClassifiedError, ServerPool};
@@ -68,9 +68,9 @@ impl ProjectDatabase {
     }
 
     /// Runs before any dependency starts.
-    pub(super) async fn create_tables(&self, context: &UnitContext) -> Result<(), EnvError> {
+    pub(super) async fn create_tables(&self, postgres: &UnitDatabase) -> Result<(), EnvError> {
         for path in &self.schemas {
-            context.postgres().create_tables_from(path).await?;
+            postgres.create_tables_from(path).await?;
         }
         Ok(())
     }

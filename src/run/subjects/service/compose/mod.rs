@@ -123,7 +123,8 @@ pub(super) async fn place(
     };
     let is_given = |name: &str| program.env.contains_key(name);
     spec.env.retain(|name, _| is_given(name) || !LIBPQ_VARIABLES.contains(&name.as_str()));
-    let old = compose.stack.old.as_ref().filter(|_| deployment::runs_old(context, process));
+    let old =
+        compose.stack.old.as_ref().filter(|_| deployment::runs_old(context.services(), process));
     let version = old.map_or(service, |old| &old.service);
     spec.env.extend(version.owned_variables().into_iter().filter(|(name, _)| !is_given(name)));
     if spec.command.is_empty() {
@@ -217,7 +218,7 @@ impl ComposeUnit {
         }
         // Their ports must be known before the other effect sources are provisioned.
         Endpoints(&context.progress().http).provision().await?;
-        self.database.create_tables(context).await?;
+        self.database.create_tables(context.postgres()).await?;
         if let Some(sandbox) = &self.sandbox {
             self.start_containers(context, sandbox).await?;
         }
@@ -327,7 +328,12 @@ impl ComposeUnit {
         let anchor = sandbox.anchor(service, 0).await?;
         self.listeners.open_loopback(context, &anchor).await?;
         let image = &self.images[&service.name];
-        let launch = launches::add_dependency(context, &service.name, &image.id, anchor.address);
+        let launch = launches::add_dependency(
+            context.supervisor(),
+            &service.name,
+            &image.id,
+            anchor.address,
+        );
         let mut may_repeat = true;
         let dependency = loop {
             let env = registry_settings(service, &context.tag);

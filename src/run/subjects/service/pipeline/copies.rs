@@ -70,9 +70,12 @@ pub(in crate::run) async fn redrive(
     for topic in topics {
         let select = |mut log: Vec<StoredMessage>| {
             log.retain(|message| {
-                event_of_message(context, message).is_some_and(|id| events.contains(&id))
+                event_of_message(context.supervisor(), message)
+                    .is_some_and(|id| events.contains(&id))
             });
-            found.extend(log.iter().filter_map(|message| event_of_message(context, message)));
+            found.extend(
+                log.iter().filter_map(|message| event_of_message(context.supervisor(), message)),
+            );
             log
         };
         copy(context, topic, select).await.map_err(|error| EnvError::new("redrive", error))?;

@@ -33,6 +33,6 @@ pub(super) fn has_unknown_service(context: &UnitContext) -> bool {
     let Some(proxies) = context.proxies() else { return false };
     let mut relays = context.services().workers_in_role(Role::Relay);
     context.unit.is_pipeline()
-        && topics::is_discovery(context)
+        && topics::is_discovery(&context.unit)
         && relays.any(|name| !proxies.requests.has_durable_request(name))
 }

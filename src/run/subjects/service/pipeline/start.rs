@@ -60,7 +60,9 @@ pub(in crate::run) async fn note_listeners(context: &UnitContext) {
 /// A service without known subscriptions counts as ready at its first connection. That is too early
 /// if it has yet to show them, or if another service needs its API or its migrations.
 pub(in crate::run) async fn wait_for_start_up(context: &UnitContext, stage: &[String]) {
-    if !topics::is_discovery(context) && !stage.iter().any(|worker| is_server(context, worker)) {
+    if !topics::is_discovery(&context.unit)
+        && !stage.iter().any(|worker| is_server(context, worker))
+    {
         return;
     }
     let progress = context.progress();

@@ -154,7 +154,7 @@ pub(in crate::run) async fn are_drained(context: &UnitContext) -> PollOutcome<()
     if observations.is_empty() {
         return PollOutcome::Done(());
     }
-    stall::note_backlog(context, None);
+    stall::note_backlog(context.supervisor(), None);
     interaction::wait_for_traffic(context).await;
     PollOutcome::NotYet(observations.join("; "))
 }

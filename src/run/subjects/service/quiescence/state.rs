@@ -70,7 +70,7 @@ pub(super) struct Rows {
 impl Rows {
     pub(super) async fn read(context: &UnitContext, spec: &StateSpec) -> Result<Self, EnvError> {
         let mut tables = effects::snapshot(&context.effect_sources(), spec).await?;
-        attribution::add_to_rows(context, &mut tables);
+        attribution::add_to_rows(&context.unit, context.supervisor(), &mut tables);
         let originals = user_data::conceal_tables(&context.unit, &mut tables);
         Ok(Self { tables, originals })
     }

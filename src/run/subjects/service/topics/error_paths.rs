@@ -18,8 +18,9 @@ pub(super) fn is_covered(context: &UnitContext, topic: &str) -> bool {
     let inputs = context.progress().feed.inputs.get();
     inputs.is_some_and(|inputs| inputs.topics.iter().any(|input| input == topic))
         || is_dlq(context, topic)
-        || find_setting(context, topic, |program| &program.retry_topic).is_some()
-        || find_setting(context, topic, |program| &program.outputs).is_some()
+        || find_setting(&context.unit, &context.names, topic, |program| &program.retry_topic)
+            .is_some()
+        || find_setting(&context.unit, &context.names, topic, |program| &program.outputs).is_some()
 }
 
 /// Whether the scenario covers each topic that the service writes, and no other unit would share a
@@ -48,7 +49,10 @@ pub(in crate::run) fn reads_only_covered_topics(context: &UnitContext) -> bool {
 
 fn is_written_only_after_errors(context: &UnitContext, topic: &str) -> bool {
     let setting = topic_setting(context, topic);
-    state_of(context).usual_writes.as_ref().is_some_and(|usual| !usual.contains(&setting))
+    state_of(context.supervisor())
+        .usual_writes
+        .as_ref()
+        .is_some_and(|usual| !usual.contains(&setting))
 }
 
 pub(in crate::run) fn observed_dlqs(context: &UnitContext) -> Vec<ObservedDlq> {

@@ -27,7 +27,7 @@ pub(in crate::run) async fn are_drained(context: &UnitContext) -> PollOutcome<()
         if let Some(observation) = find_backlog(context, topic).await {
             // A bad message can stop the service here too.
             if check.excuses_stop() {
-                stall::note_backlog(context, None);
+                stall::note_backlog(context.supervisor(), None);
             }
             return PollOutcome::NotYet(observation);
         }

@@ -28,10 +28,12 @@ use crate::evidence::event::names::{ReadTopic, UsedNames, WrittenTopic};
 use crate::evidence::event::{Event, Process};
 use crate::names::event_id::ordinal_of;
 use crate::names::{Role, TopicRole};
+use crate::plan::Unit;
 use crate::proxy::UnitConnections;
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;
 use crate::run::external;
+use crate::run::supervisor_state::SupervisorState;
 
 #[derive(Debug, Default)]
 pub(in crate::run) struct TopicUse {
@@ -61,8 +63,8 @@ struct Lookup {
     exists: bool,
 }
 
-fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
-    context.supervisor().topics.state.lock()
+fn state_of(supervisor: &SupervisorState) -> MutexGuard<'_, State> {
+    supervisor.topics.state.lock()
 }
 
 fn is_existing_cluster(context: &UnitContext) -> bool {
@@ -75,13 +77,13 @@ fn manages_topics(context: &UnitContext) -> bool {
 
 /// Whether the driver learns the service's names from this unit, which has its broker to itself.
 /// On an existing cluster it does not, and can use only its own names.
-pub(super) fn is_discovery(context: &UnitContext) -> bool {
-    context.unit.state_check().is_some_and(|check| check.is_discovery)
+pub(super) fn is_discovery(unit: &Unit) -> bool {
+    unit.state_check().is_some_and(|check| check.is_discovery)
 }
 
 /// Whether no input topic is given, and the service does not read the generated one.
 pub(super) fn seeks_input(context: &UnitContext) -> bool {
-    is_discovery(context)
+    is_discovery(&context.unit)
         && !context.unit.takes_requests()
         && context.unit.programs().all(|program| program.topics.is_empty())
         && collect_at_source(context, Usage::reads)
@@ -89,8 +91,8 @@ pub(super) fn seeks_input(context: &UnitContext) -> bool {
             .all(|read| read.topic != context.names.source)
 }
 
-pub(super) fn has_looked_up_source(context: &UnitContext) -> bool {
-    state_of(context).lookups.contains_key(&context.names.source)
+pub(super) fn has_looked_up_source(names: &UnitNames, supervisor: &SupervisorState) -> bool {
+    state_of(supervisor).lookups.contains_key(&names.source)
 }
 
 /// Addresses a topic as the source of a unit without groups.
@@ -113,7 +115,7 @@ pub(super) async fn prepare(context: &UnitContext, references: &[History]) -> Re
     if !context.unit.is_reference() {
         let records = references.iter().flat_map(UsedNames::all_in);
         let written = records.flat_map(|used| &used.written).map(|write| write.topic.clone());
-        state_of(context).usual_writes = Some(written.collect());
+        state_of(context.supervisor()).usual_writes = Some(written.collect());
     }
     creation::create_project_topics(context).await?;
     if super::compose::of(context).is_some() {
@@ -124,8 +126,8 @@ pub(super) async fn prepare(context: &UnitContext, references: &[History]) -> Re
 }
 
 /// Returns whether it is the first delivery to that process.
-pub(super) fn note_delivery(context: &UnitContext, process: &Process) -> bool {
-    state_of(context).receivers.insert(process.clone())
+pub(super) fn note_delivery(supervisor: &SupervisorState, process: &Process) -> bool {
+    state_of(supervisor).receivers.insert(process.clone())
 }
 
 /// Collects something from the usage of each consumer and relay.
@@ -142,7 +144,7 @@ fn collect_among<T>(
         let role = context.unit.workers.get(worker).map(|spec| spec.role);
         matches!(role, Some(Role::Consumer | Role::Relay)) && is_wanted(worker)
     };
-    let state = state_of(context);
+    let state = state_of(context.supervisor());
     let handlers = state.by_worker.iter().filter(|(worker, _)| is_handler(worker));
     handlers.flat_map(|(_, usage)| select(usage)).collect()
 }
@@ -167,8 +169,8 @@ pub(super) fn writes(context: &UnitContext) -> Vec<Write> {
     collect(context, Usage::writes)
 }
 
-pub(super) fn since_last_new_name(context: &UnitContext) -> Option<Stopwatch> {
-    state_of(context).since_change
+pub(super) fn since_last_new_name(supervisor: &SupervisorState) -> Option<Stopwatch> {
+    state_of(supervisor).since_change
 }
 
 /// Describes the first backlog that a group of the services has in one of their further topics.
@@ -199,7 +201,7 @@ pub(super) async fn missing_output(context: &UnitContext, wanted_for: Duration) 
     if manages_topics(context) && creation::is_automatic(context) {
         return None;
     }
-    let lookups = state_of(context).lookups.clone();
+    let lookups = state_of(context.supervisor()).lookups.clone();
     let reads = reads(context);
     for (topic, lookup) in lookups {
         let is_due = lookup.is_for_publish && lookup.since.unstarved(context) >= wanted_for;
@@ -210,14 +212,14 @@ pub(super) async fn missing_output(context: &UnitContext, wanted_for: Duration) 
         if !context.broker.counts(&names, TopicRole::Source).await.ok()?.exists {
             return Some(topic_setting(context, &topic));
         }
-        state_of(context).lookups.insert(topic, Lookup { exists: true, ..lookup });
+        state_of(context.supervisor()).lookups.insert(topic, Lookup { exists: true, ..lookup });
     }
     None
 }
 
 /// Records the names, and removes what the next unit must not find.
 pub(super) async fn release(context: &UnitContext) {
-    let by_worker = std::mem::take(&mut state_of(context).by_worker);
+    let by_worker = std::mem::take(&mut state_of(context.supervisor()).by_worker);
     for (worker, usage) in by_worker {
         context.recorder.record(Event::UsedNames(to_record(context, worker, &usage)));
     }

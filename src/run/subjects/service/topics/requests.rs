@@ -49,9 +49,11 @@ impl RequestAdapter for UnitAdapter {
         let is_fed = process
             .is_some_and(|process| is_fed_by_services(&context, context.worker_name(process)));
         let may_be_input = if is_fed {
-            is_discovery(&context)
+            is_discovery(&context.unit)
         } else {
-            is_consumer && seeks_input(&context) && !has_looked_up_source(&context)
+            is_consumer
+                && seeks_input(&context)
+                && !has_looked_up_source(&context.names, context.supervisor())
         };
         for name in &meaning.names {
             // The client gets the broker's own error, and asks again.
@@ -76,7 +78,7 @@ fn observe(context: &UnitContext, process: &Process, meaning: &Meaning) {
     let now = Stopwatch::start(context);
     let has_begun = has_work_begun(context);
     let is_fed = is_fed_by_services(context, context.worker_name(process));
-    let state = &mut *state_of(context);
+    let state = &mut *state_of(context.supervisor());
     let is_at_work = match context.role(process) {
         Some(Role::Consumer) if !is_fed => state.receivers.contains(process),
         _ => has_begun,
@@ -131,7 +133,7 @@ fn note_creations(context: &UnitContext, process: &Process, frame: &Frame) {
     let Some(request) = TopicCreation::decode(&frame.bytes, context.unit.server.nodes) else {
         return;
     };
-    let mut state = state_of(context);
+    let mut state = state_of(context.supervisor());
     let usage = state.by_worker.entry(context.worker_name(process).to_owned()).or_default();
     for topic in request.topics() {
         let is_compacted = request.is_compacted(&topic);
@@ -194,5 +196,5 @@ async fn provide(
 }
 
 fn is_for_publish(context: &UnitContext, topic: &str) -> bool {
-    state_of(context).lookups.get(topic).is_some_and(|lookup| lookup.is_for_publish)
+    state_of(context.supervisor()).lookups.get(topic).is_some_and(|lookup| lookup.is_for_publish)
 }

@@ -1,9 +1,11 @@
 //! Converts between the names of a topic in a request, on the broker and in a setting.
 
+use crate::brokers::UnitNames;
 use crate::brokers::derived_names::declared_group;
 use crate::effects::topics::resolve;
 use crate::names::BrokerKind;
 use crate::names::unique_names::split_around;
+use crate::plan::Unit;
 use crate::run::context::UnitContext;
 use crate::suite::program::ProgramSpec;
 
@@ -30,12 +32,13 @@ pub(super) fn plain(broker: BrokerKind, requested: &str) -> Option<String> {
 
 /// The setting that stands for this topic, among those that `select` gives for each program.
 pub(in crate::run) fn find_setting<'a, I: IntoIterator<Item = &'a String>>(
-    context: &'a UnitContext,
+    unit: &'a Unit,
+    names: &'a UnitNames,
     topic: &str,
     select: impl Fn(&'a ProgramSpec) -> I,
 ) -> Option<&'a String> {
-    let mut settings = context.unit.programs().flat_map(select);
-    settings.find(|setting| resolve(&context.unit, &context.names, setting) == topic)
+    let mut settings = unit.programs().flat_map(select);
+    settings.find(|setting| resolve(unit, names, setting) == topic)
 }
 
 pub(in crate::run) fn is_dlq(context: &UnitContext, topic: &str) -> bool {
@@ -48,7 +51,7 @@ pub(in crate::run) fn is_dlq(context: &UnitContext, topic: &str) -> bool {
 pub(super) fn is_declared(context: &UnitContext, topic: &str) -> bool {
     topic == context.names.source
         || is_dlq(context, topic)
-        || find_setting(context, topic, ProgramSpec::topic_names).is_some()
+        || find_setting(&context.unit, &context.names, topic, ProgramSpec::topic_names).is_some()
 }
 
 /// The spelling of a topic that is the same in every unit.
@@ -56,7 +59,9 @@ pub(in crate::run) fn topic_setting(context: &UnitContext, topic: &str) -> Strin
     let names = &context.names;
     let source_setting = context.unit.programs().find_map(|program| program.topics.first());
     let declared = source_setting.filter(|_| topic == names.source);
-    if let Some(setting) = declared.or(find_setting(context, topic, ProgramSpec::topic_names)) {
+    if let Some(setting) =
+        declared.or(find_setting(&context.unit, &context.names, topic, ProgramSpec::topic_names))
+    {
         return setting.clone();
     }
     let is_generated = source_setting.is_none_or(|setting| setting.starts_with("{topic}"));
