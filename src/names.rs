@@ -285,6 +285,9 @@ pub enum Outcome {
     Pass,
 }
 
+pub(crate) const OUTCOMES: [Outcome; 5] =
+    [Outcome::Fail, Outcome::Inconclusive, Outcome::Known, Outcome::Unsupported, Outcome::Pass];
+
 /// The reason that a cell is inconclusive.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,

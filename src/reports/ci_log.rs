@@ -4,7 +4,7 @@
 use std::fmt::Write;
 
 use super::console::Style;
-use crate::names::Outcome;
+use crate::names::OUTCOMES;
 
 /// What starts a command of GitHub Actions, or a heading of Buildkite, at the start of a line.
 const LINE_COMMANDS: [&str; 5] = ["::", "--- ", "+++ ", "~~~ ", "^^^ "];
@@ -62,9 +62,7 @@ fn find_line_command(line: &str) -> Option<usize> {
 /// The text after a leading colour sequence that ackproof uses itself.
 fn strip_colour(text: &str) -> Option<&str> {
     let (code, rest) = text.strip_prefix("\u{1b}[")?.split_once('m')?;
-    let outcomes =
-        [Outcome::Pass, Outcome::Fail, Outcome::Inconclusive, Outcome::Known, Outcome::Unsupported];
-    (code == "0" || outcomes.map(Style::colour_code).contains(&code)).then_some(rest)
+    (code == "0" || OUTCOMES.map(Style::colour_code).contains(&code)).then_some(rest)
 }
 
 fn push_escaped(text: &mut String, c: char, syntax: Syntax) {
@@ -79,6 +77,7 @@ fn push_escaped(text: &mut String, c: char, syntax: Syntax) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::names::Outcome;
 
     #[test]
     fn the_commands_of_each_ci_system_become_text() {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::names::Outcome;
+use crate::names::{OUTCOMES, Outcome};
 use crate::reports::html::conformance::CONFORMANCE_PAGE;
 use crate::reports::json::Document;
 use crate::reports::text::escape_line;
@@ -16,8 +16,6 @@ use crate::verdict::Summary;
 const CHECKSUM_REVISION: u32 = 8;
 /// The words by which the headline of a page without a checksum says that no cell failed.
 const NO_FAILURE_HEADLINES: [&str; 3] = ["no failures", "nothing broken", "NO REGRESSION"];
-const OUTCOMES: [Outcome; 5] =
-    [Outcome::Pass, Outcome::Fail, Outcome::Inconclusive, Outcome::Known, Outcome::Unsupported];
 
 /// Describes each page in `dir` that was edited. A missing page claims nothing.
 pub(super) fn check(dir: &Path, report: &Document, revision: u32) -> Vec<String> {
