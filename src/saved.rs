@@ -44,7 +44,7 @@ pub(crate) const SERVICE_KEY: &str = "service";
 pub(crate) const UNFINISHED_KEY: &str = "unfinished";
 
 /// Evidence that cannot be judged at all.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, Clone, thiserror::Error)]
 #[error("{path}: {why}")]
 pub struct EvidenceError {
     path: String,

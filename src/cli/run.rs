@@ -16,7 +16,7 @@ pub(super) async fn run_if_comparable(
     if let Some(baseline) = &options.baseline
         && let Err(reason) = baseline.check_comparable(&runnable.plan)
     {
-        return Err(Error::Inconclusive(reason));
+        return Err(Error::Inconclusive(reason.to_string()));
     }
     run_plan(options, command, runnable).await
 }

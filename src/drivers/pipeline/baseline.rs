@@ -1,6 +1,7 @@
 //! Reads the report of an earlier run, for `run --baseline` and `ackproof diff`.
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
@@ -9,7 +10,7 @@ use crate::drivers::stderr;
 use crate::plan::Plan;
 use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
 use crate::reports;
-use crate::reports::diff::{Aspect, Diff, DiffOptions, Report};
+use crate::reports::diff::{Aspect, Diff, DiffOptions, Report, RunDifference};
 use crate::saved::limit::SizeLimit;
 use crate::saved::{EvidenceError, PLAN_FILE, evidence_error, parts};
 
@@ -22,7 +23,7 @@ pub(crate) struct ComparedRun {
     pub(crate) report: Report,
     fingerprints: Option<Fingerprints>,
     /// Why the plan next to the report cannot be read. A missing plan is not an error.
-    plan_error: Option<String>,
+    plan_error: Option<EvidenceError>,
 }
 
 impl ComparedRun {
@@ -54,7 +55,7 @@ impl ComparedRun {
         Ok(match parts::read_plans(dir) {
             Ok(plans) => Self::new(report, &plans),
             Err(error) => {
-                let plan_error = expects_plan.then(|| format!("cannot read the plan: {error}"));
+                let plan_error = expects_plan.then_some(error);
                 Self { plan_error, ..Self::new(report, &[]) }
             }
         })
@@ -62,7 +63,7 @@ impl ComparedRun {
 
     pub(crate) fn diff(&self, new: &Self, terms: &DiffOptions) -> Diff {
         for error in [&self.plan_error, &new.plan_error].into_iter().flatten() {
-            stderr::message(&format!("{error}; comparing without it"));
+            stderr::message(&format!("cannot read the plan: {error}; comparing without it"));
         }
         let fingerprints = self.fingerprints.as_ref().zip(new.fingerprints.as_ref());
         if fingerprints.is_none() && self.report.run.suite_hash != new.report.run.suite_hash {
@@ -91,14 +92,21 @@ impl ComparedRun {
 #[derive(Debug, Clone)]
 pub(crate) struct BaselineReport(pub(crate) Box<ComparedRun>);
 
-impl FromStr for BaselineReport {
-    type Err = String;
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum BaselineError {
+    #[error(transparent)]
+    UnreadableReport(#[from] EvidenceError),
+    #[error("cannot read the plan: {0}; restore or remove that file")]
+    UnreadablePlan(EvidenceError),
+}
 
-    fn from_str(path: &str) -> Result<Self, String> {
-        let run =
-            ComparedRun::read(&last_result(Path::new(path))).map_err(|error| error.to_string())?;
-        if let Some(error) = &run.plan_error {
-            return Err(format!("{error}; restore or remove that file"));
+impl FromStr for BaselineReport {
+    type Err = BaselineError;
+
+    fn from_str(path: &str) -> Result<Self, Self::Err> {
+        let run = ComparedRun::read(&last_result(Path::new(path)))?;
+        if let Some(error) = run.plan_error {
+            return Err(BaselineError::UnreadablePlan(error));
         }
         Ok(Self(Box::new(run)))
     }
@@ -114,9 +122,29 @@ fn last_result(path: &Path) -> PathBuf {
     previous
 }
 
+/// Why a plan cannot be compared with the baseline.
+#[derive(Debug, thiserror::Error)]
+pub(crate) struct IncomparablePlan {
+    differences: Vec<RunDifference>,
+    /// Whether the suites differ, and the baseline has no plan to match their scenarios by.
+    needs_plan: bool,
+}
+
+impl fmt::Display for IncomparablePlan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for difference in &self.differences {
+            writeln!(f, "{}", difference.describe())?;
+        }
+        if self.needs_plan {
+            writeln!(f, "{NEEDS_PLAN}")?;
+        }
+        f.write_str("nothing was run; run without --baseline, then use `ackproof diff --accept`")
+    }
+}
+
 impl BaselineReport {
     /// Fails unless the plan has the baseline's profile and seed, and one of its scenarios.
-    pub(crate) fn check_comparable(&self, plan: &Plan) -> Result<(), String> {
+    pub(crate) fn check_comparable(&self, plan: &Plan) -> Result<(), IncomparablePlan> {
         let baseline = &self.0;
         let planned = [
             (Aspect::Suites, plan.suite_hash.clone()),
@@ -130,14 +158,8 @@ impl BaselineReport {
         if differences.is_empty() {
             return Ok(());
         }
-        let mut lines: Vec<_> =
-            differences.iter().map(|difference| difference.describe()).collect();
-        if baseline.fingerprints.is_none() && baseline.report.run.suite_hash != plan.suite_hash {
-            lines.push(NEEDS_PLAN.to_owned());
-        }
-        lines.push(String::from(
-            "nothing was run; run without --baseline, then use `ackproof diff --accept`",
-        ));
-        Err(lines.join("\n"))
+        let needs_plan =
+            baseline.fingerprints.is_none() && baseline.report.run.suite_hash != plan.suite_hash;
+        Err(IncomparablePlan { differences, needs_plan })
     }
 }
