@@ -19,13 +19,14 @@ pub use crate::evidence::event::{
 };
 pub use crate::evidence::hashing::{sha256_of, sha256_of_file};
 pub use crate::evidence::source::HistorySource;
+pub use crate::names::identity::Trial;
 pub use crate::names::{
     BrokerKind, CallOutcome, EventSet, EvidenceSource, Failpoint, ID_PATTERN, Level, Operation,
     Properties, Role, RowStatus, ServerKind, TopicRole, serialized_name,
 };
 pub use crate::plan::{
     Cell, ClientPin, ComputedWait, ControlRef, CrashPoint, Expectation, FrameSide, KnownIssue,
-    LeaseKind, PLAN_VERSION, RepeatedRuns, ServerKey, Unit, UnitKind,
+    LeaseKind, PLAN_VERSION, RepeatedRuns, ServerKey, Unit, UnitRole,
 };
 pub use crate::process::sockets::SocketOwner;
 pub use crate::proxy::{FrameInjection, ProxyHooks, ProxyListener};

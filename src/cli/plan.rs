@@ -8,7 +8,7 @@ use super::{exit, output};
 use crate::drivers::Error;
 use crate::drivers::planning::selection::Selection;
 use crate::drivers::planning::{load, secrets, worker_dirs};
-use crate::plan::{self, Plan, Request, Unit, UnitKind};
+use crate::plan::{self, Plan, Request, Unit, UnitRole};
 use crate::reports::server_config;
 use crate::reports::text::escape_line;
 use crate::suite::{LoadedFiles, Problem, scenario_id};
@@ -110,10 +110,10 @@ fn write_units(plan: &Plan, text: &mut String) {
     let _ = writeln!(text, "\nunits ({})", plan.units.len());
     let width = plan.units.iter().map(|unit| unit.id.len()).max().unwrap_or_default();
     for unit in &plan.units {
-        let kind = match &unit.kind {
-            UnitKind::Subject => "subject",
-            UnitKind::Control(_) => "control",
-            UnitKind::Baseline => "baseline",
+        let kind = match &unit.role {
+            UnitRole::Subject => "subject",
+            UnitRole::Control(_) => "control",
+            _ => "baseline",
         };
         let events = unit.workload.events;
         let noun = if events == 1 { "event" } else { "events" };

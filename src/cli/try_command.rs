@@ -19,6 +19,8 @@ mod request_tests;
 #[cfg(test)]
 mod reuse_tests;
 #[cfg(test)]
+mod role_tests;
+#[cfg(test)]
 mod sample_tests;
 mod server_options;
 mod service_options;

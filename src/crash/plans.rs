@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::exchange::RoundTrip;
 use crate::names::identity::{CellId, Suffix};
-use crate::plan::{Cell, CrashPoint, FrameSide, Plan, Unit, UnitKind};
+use crate::plan::{Cell, CrashPoint, FrameSide, Plan, Unit, UnitRole};
 use crate::spec::FaultSpec;
 use crate::spec::frame::{AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec};
 
@@ -63,13 +63,16 @@ pub fn plan_recording(plan: &Plan) -> Result<(Plan, SweepTarget), String> {
         recording: Suffix::Recording.after(&subject.id),
     };
     let mut recording = with_faults(subject, target.recording.clone(), Vec::new());
-    recording.kind = UnitKind::Baseline;
+    // A service's recording gets all events at once, and keeps its `state` check.
+    recording.role =
+        if recording.state_check().is_some() { UnitRole::Burst } else { UnitRole::Baseline };
     recording.records = Some(target.worker.clone());
     let mut first_stage = plan.clone();
-    first_stage.units.retain(|unit| matches!(unit.kind, UnitKind::Control(_)));
+    first_stage.units.retain(|unit| unit.role.is_control());
     first_stage.units.insert(0, recording);
     first_stage.cells[0].subject.clone_from(&target.recording);
     first_stage.cells[0].baseline.clone_from(&target.recording);
+    first_stage.cells[0].reference_kind = None;
     Ok((first_stage, target))
 }
 

@@ -16,8 +16,9 @@ pub(crate) const TRY_PROPERTY: &str = "try";
 const SECOND_ATTEMPT_TAG: &str = ".repeat";
 
 /// One run of a scenario of `try` on one version of the service.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Trial {
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Trial {
+    #[default]
     New,
     NewAgain,
     Old,
@@ -225,7 +226,7 @@ impl fmt::Display for Suffix<'_> {
 
 /// The fault-free runs that a workload of a service has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ReferenceKind {
+pub enum ReferenceKind {
     PairAndBurst,
     /// For a large volume and, up to 0.3.0, for any workload.
     Pair,
@@ -255,8 +256,6 @@ pub(crate) struct UnitId<'a> {
 }
 
 impl<'a> UnitId<'a> {
-    pub(crate) const BASELINE_FAMILY: &'static str = "baseline";
-
     pub(crate) fn new(family: &'a str, target: &'a str) -> Self {
         Self { family, target: Some(target), suffixes: Vec::new() }
     }
@@ -321,13 +320,13 @@ impl<'a> UnitId<'a> {
         round
     }
 
+    /// For the baseline of a saved cell. A sweep's recording is named after its property instead.
     pub(crate) fn reference_kind(&self) -> Option<ReferenceKind> {
+        if self.suffixes.contains(&Suffix::Recording) {
+            return None;
+        }
         let mut kinds = [ReferenceKind::PairAndBurst, ReferenceKind::Pair].into_iter();
         kinds.find(|kind| self.family.starts_with(kind.prefix()))
-    }
-
-    pub(crate) fn is_control(&self) -> bool {
-        self.suffixes.iter().any(|suffix| matches!(suffix, Suffix::Control(_)))
     }
 
     /// Whether this is `origin`, or `origin` with further suffixes.
@@ -335,11 +334,6 @@ impl<'a> UnitId<'a> {
         self.family == origin.family
             && self.target == origin.target
             && self.suffixes.starts_with(&origin.suffixes)
-    }
-
-    pub(crate) fn is_burst_of(&self, reference: &Self) -> bool {
-        self.extends(reference)
-            && matches!(self.suffixes.get(reference.suffixes.len()), Some(Suffix::Burst(_)))
     }
 }
 

@@ -12,7 +12,7 @@ use super::request::{self, Request};
 use super::selection::Selection;
 use super::unit::{FixedParts, UnitTarget, build_unit};
 use super::{
-    ControlRef, PLAN_VERSION, Plan, RepeatedRuns, UnitKind, baseline, chaos, optional_capabilities,
+    ControlRef, PLAN_VERSION, Plan, RepeatedRuns, UnitRole, baseline, chaos, optional_capabilities,
     reference, script, server_features, size,
 };
 use crate::evidence::hashing::sha256_of;
@@ -259,12 +259,12 @@ impl PlanBuilder {
         let repeat = scenario.spec.repeat;
         let seed = repeat.and_then(|repeat| repeat.seed).unwrap_or(self.plan.seed);
         let fixed = &scenario.fixed_parts;
-        self.add_unit(subject_id, UnitKind::Subject, target, seed, variant.clone(), fixed);
+        self.add_unit(subject_id, UnitRole::Subject, target, seed, variant.clone(), fixed);
         let RepeatSpec { runs, at_least, .. } = repeat?;
         let others: Vec<String> =
             (2..=runs).map(|run| Suffix::Run(run.into()).after(subject_id)).collect();
         for id in &others {
-            self.add_unit(id, UnitKind::Subject, target, seed, variant.clone(), fixed);
+            self.add_unit(id, UnitRole::Subject, target, seed, variant.clone(), fixed);
         }
         Some(RepeatedRuns { others, at_least })
     }
@@ -280,17 +280,17 @@ impl PlanBuilder {
         let target = &resolved.target;
         let spec = scenario.spec;
         let suffix = Suffix::Control(&control.id).to_string() + repetition_suffix;
-        let kind = UnitKind::Control(control.id.clone());
+        let role = UnitRole::Control(control.id.clone());
         if spec.workload.script.is_some() {
             let target = &target.without_upgrades();
             let id = baseline_id(spec, target, &spec.topology) + &suffix;
             let (variant, fixed) = script::control_unit(&spec.topology);
-            self.add_unit(&id, kind, target, self.plan.seed, variant, &fixed);
+            self.add_unit(&id, role, target, self.plan.seed, variant, &fixed);
             return id;
         }
         let id = base_unit_id(scenario, target) + &suffix;
         let variant = scenario_variant(spec, resolved, Some(control));
-        self.add_unit(&id, kind, target, self.plan.seed, variant, &scenario.fixed_parts);
+        self.add_unit(&id, role, target, self.plan.seed, variant, &scenario.fixed_parts);
         id
     }
 
@@ -307,21 +307,21 @@ impl PlanBuilder {
             Some(_) => script::baseline_unit(topology),
             None => (baseline::scenario(topology), baseline::fixed_parts()),
         };
-        self.add_unit(&id, UnitKind::Baseline, &target, self.plan.seed, variant, &fixed);
+        self.add_unit(&id, UnitRole::Baseline, &target, self.plan.seed, variant, &fixed);
         id
     }
 
     fn add_unit(
         &mut self,
         id: &str,
-        kind: UnitKind,
+        role: UnitRole,
         target: &UnitTarget,
         seed: u64,
         variant: EffectiveScenario,
         fixed: &FixedParts,
     ) {
         if self.unit_ids.insert(id.to_owned()) {
-            self.plan.units.push(build_unit(id.to_owned(), kind, target, seed, variant, fixed));
+            self.plan.units.push(build_unit(id.to_owned(), role, target, seed, variant, fixed));
         }
     }
 }
@@ -414,8 +414,7 @@ fn baseline_id(spec: &Scenario, target: &UnitTarget, topology: &Topology) -> Str
     if topology.nodes > 1 {
         suffix = format!("{suffix}+{}-nodes", topology.nodes);
     }
-    let name =
-        if spec.workload.script.is_some() { "script-baseline" } else { UnitId::BASELINE_FAMILY };
+    let name = if spec.workload.script.is_some() { "script-baseline" } else { "baseline" };
     UnitId::new(name, &(target.unit_id_part() + &suffix)).to_string()
 }
 

@@ -12,7 +12,7 @@ use super::server_features::missing_feature;
 use super::size::{CellTotal, PlanTooLarge};
 use super::unit::{FixedParts, UnitTarget};
 use super::{Cell, ClientPin, KnownIssue};
-use crate::names::identity::{CellId, Suffix};
+use crate::names::identity::{CellId, Suffix, Trial};
 use crate::names::{BrokerKind, Role, ServerKind, serialized_name};
 use crate::spec::FaultSpec;
 use crate::spec::script::Action;
@@ -347,11 +347,13 @@ fn cell_without_units(
         rate: None,
         controls: Vec::new(),
         baseline: String::new(),
+        reference_kind: None,
         unsupported: None,
         only_control: control.is_some(),
         known: Vec::new(),
         expectations: Vec::new(),
         crash_point: None,
+        trial: Trial::New,
         compares_findings: false,
     }
 }

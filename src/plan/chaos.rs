@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::{LeaseKind, Plan, Unit, UnitKind};
+use super::{LeaseKind, Plan, Unit, UnitRole};
 use crate::evidence::hashing::sha256_of;
 use crate::names::BrokerKind;
 use crate::names::identity::{Suffix, UnitId};
@@ -123,7 +123,7 @@ fn replace_control(
     small_units: &mut BTreeMap<String, Unit>,
 ) {
     let Some(full) = units.get(unit_id.as_str()) else { return };
-    let UnitKind::Control(control_id) = &full.kind else { return };
+    let UnitRole::Control(control_id) = &full.role else { return };
     let mut control = small_version(full);
     control.checks.retain(|check| caught_by.is_none_or(|name| name == check.name()));
     if let Some(state) = control.state_check() {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::external::timers::as_written;
 use super::official::OfficialSet;
-use super::{Plan, Unit, UnitKind};
+use super::{Plan, Unit, UnitRole};
 use crate::evidence::hashing::sha256_of;
 use crate::names::identity::{CellId, Suffix};
 
@@ -113,7 +113,7 @@ pub(super) fn unit_hashes(unit: &Unit, criteria: PassCriteria) -> [String; 2] {
     }
     let (publishers, others): (BTreeMap<_, _>, BTreeMap<_, _>) =
         workers.into_iter().partition(|(_, worker)| worker.role.publishes());
-    let criteria = (unit.kind == UnitKind::Subject).then_some((criteria.hazard, criteria.repeat));
+    let criteria = (unit.role == UnitRole::Subject).then_some((criteria.hazard, criteria.repeat));
     let rest = json!({
         "topology": topology,
         "workload": unit.workload,

@@ -24,6 +24,8 @@ mod reference;
 mod rejected_options;
 mod request;
 mod reuse;
+mod role;
+mod saved_roles;
 mod script;
 mod selection;
 pub(crate) mod server_config;
@@ -49,10 +51,14 @@ pub(crate) use filter::matching_cell_ids;
 use jiff::civil::Date;
 pub use request::Request;
 pub(crate) use request::{SubjectMode, profile_scenario_ids, unused_pin_overrides};
+#[cfg(test)]
+use role::UnitRole as UnitKind;
+pub use role::{PairMember, UnitRole};
 use serde::{Deserialize, Serialize};
 pub use server_key::ServerKey;
 
 use crate::checks::{CheckSpec, ExtraEvidence, PinSubject, Scope};
+use crate::names::identity::{ReferenceKind, Trial};
 use crate::names::{BrokerKind, EventSet, Level, ServerKind};
 use crate::spec::FaultSpec;
 use crate::spec::script::Action;
@@ -105,7 +111,9 @@ pub struct Plan {
     pub profile: String,
     /// The cells excluded by `--without`. If there are any, the profile is only partly covered.
     pub left_out: Vec<ExcludedCells>,
+    #[serde(deserialize_with = "saved_roles::read_cells")]
     pub cells: Vec<Cell>,
+    #[serde(deserialize_with = "saved_roles::read_units")]
     pub units: Vec<Unit>,
 }
 
@@ -184,6 +192,9 @@ pub struct Cell {
     pub controls: Vec<ControlRef>,
     /// Id of the fault-free unit with the same server and client.
     pub baseline: String,
+    /// Set if `baseline` is the first serial run of a service, which further runs accompany.
+    #[serde(skip)]
+    pub reference_kind: Option<ReferenceKind>,
     /// The capability that the client or broker lacks. An unsupported cell has no units.
     pub unsupported: Option<MissingCapability>,
     /// With `--only-controls`, the subject is a negative control and has no controls itself.
@@ -195,6 +206,9 @@ pub struct Cell {
     /// In a crash-point sweep, the point at which this cell injects its fault.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_point: Option<CrashPoint>,
+    /// The version of the service that it runs under `try --against`. Otherwise `New`.
+    #[serde(skip)]
+    pub trial: Trial,
     /// Set in the further trials of `try --against`. A plan without such a cell has not repeated
     /// the scenarios that differ only in their findings, so only its outcomes are compared.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -244,6 +258,7 @@ impl Cell {
         self.unsupported = Some(lack);
         self.subject.clear();
         self.baseline.clear();
+        self.reference_kind = None;
         self.controls.clear();
         self.known.clear();
         self.expectations.clear();
@@ -326,21 +341,14 @@ pub struct ControlRef {
     pub fails_on: EventSet,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum UnitKind {
-    Subject,
-    Control(String),
-    Baseline,
-}
-
 /// One execution of a scenario, a negative control or a baseline. It has one history.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Unit {
     /// Stable id, also the name of its history file.
     pub id: String,
-    pub kind: UnitKind,
+    #[serde(rename = "kind")]
+    pub role: UnitRole,
     pub broker: BrokerKind,
     pub server: ServerKey,
     pub database: ServerKey,

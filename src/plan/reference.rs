@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::{Cell, LeaseKind, Plan, REDRIVER, Unit, UnitKind};
+use super::{Cell, LeaseKind, PairMember, Plan, REDRIVER, Unit, UnitRole};
 use crate::checks::drained::DrainedSpec;
 use crate::checks::state::StateSpec;
 use crate::checks::state::risks::Risk;
@@ -33,8 +33,7 @@ const COMPRESS_FROM_EVENTS: u32 = 10_000;
 impl Cell {
     /// The ids of its fault-free units.
     pub(crate) fn baseline_ids(&self) -> impl Iterator<Item = String> + Clone + use<> {
-        let is_pair = UnitId::parse(&self.baseline).reference_kind().is_some();
-        let second = is_pair.then(|| Suffix::SecondRun.after(&self.baseline));
+        let second = self.reference_kind.map(|_| Suffix::SecondRun.after(&self.baseline));
         std::iter::once(self.baseline.clone()).chain(second).chain(self.burst_id())
     }
 
@@ -54,8 +53,8 @@ impl Cell {
     }
 
     pub(crate) fn burst_id(&self) -> Option<String> {
-        let kind = UnitId::parse(&self.baseline).reference_kind()?;
-        (kind == ReferenceKind::PairAndBurst).then(|| Suffix::Burst(1).after(&self.baseline))
+        let has_burst = self.reference_kind == Some(ReferenceKind::PairAndBurst);
+        has_burst.then(|| Suffix::Burst(1).after(&self.baseline))
     }
 }
 
@@ -159,19 +158,27 @@ impl Unit {
 
     /// Whether this is a fault-free run that other units are compared with.
     pub(crate) fn is_reference(&self) -> bool {
-        self.kind == UnitKind::Baseline && self.state_check().is_some()
+        self.role.is_fault_free() && self.role != UnitRole::Baseline
     }
 
-    /// Whether this fault-free run gets one event at a time.
+    /// Whether it gets one event at a time, as a serial run and its copies do.
     pub(crate) fn is_serial(&self) -> bool {
         self.state_check().is_some_and(|spec| spec.is_serial)
     }
 
-    /// Whether this fault-free run gets all events at once, and is compared with the serial runs.
     pub(crate) fn is_burst(&self) -> bool {
-        self.is_reference()
-            && !self.is_serial()
-            && self.state_check().is_some_and(|spec| spec.references.len() == 2)
+        self.role == UnitRole::Burst
+    }
+
+    /// Whether it is one of the bursts that accompany this cell's baseline.
+    pub(crate) fn is_burst_of(&self, cell: &Cell) -> bool {
+        let first_reference = self.state_check().and_then(|spec| spec.references.first());
+        self.is_burst() && first_reference == Some(&cell.baseline)
+    }
+
+    /// Which fault-free runs its workload has.
+    fn reference_kind(&self) -> ReferenceKind {
+        if self.is_scaled() { ReferenceKind::Pair } else { ReferenceKind::PairAndBurst }
     }
 
     /// Applies to its own id and to those of its fault-free runs.
@@ -215,7 +222,9 @@ pub(super) fn add_reference_units(mut plan: Plan) -> Plan {
         let references =
             subject.zip(baseline).and_then(|(unit, other)| References::of(unit, other));
         let Some(references) = references else { continue };
-        cell.baseline.clone_from(&references.grouped.as_ref().unwrap_or(&references.serial)[0].id);
+        let [first, _] = references.grouped.as_ref().unwrap_or(&references.serial);
+        cell.baseline.clone_from(&first.id);
+        cell.reference_kind = Some(first.reference_kind());
         for unit in &mut plan.units {
             let is_subject = cell.subject_ids().any(|id| *id == unit.id);
             let control = cell.controls.iter_mut().find(|control| control.unit == unit.id);
@@ -283,7 +292,7 @@ impl References {
         let event = state.withheld?;
         let reference = &self.serial[0];
         let id = Suffix::Control(&format!("without-{event}")).after(&reference.id);
-        let mut unit = Unit { id, kind: control.kind.clone(), records: None, ..reference.clone() };
+        let mut unit = Unit { id, role: control.role.clone(), records: None, ..reference.clone() };
         unit.update_state_check(|spec| {
             *spec = StateSpec {
                 references: ids_of(&self.serial),
@@ -316,13 +325,16 @@ fn ids_of(units: &[Unit]) -> Vec<String> {
 }
 
 fn with_second_run(first: Unit) -> [Unit; 2] {
-    let mut second = Unit { id: Suffix::SecondRun.after(&first.id), seed: 2, ..first.clone() };
+    let id = Suffix::SecondRun.after(&first.id);
+    let mut second =
+        Unit { id, role: UnitRole::Serial(PairMember::Second), seed: 2, ..first.clone() };
     second.update_state_check(|spec| spec.references = vec![first.id.clone()]);
     [first, second]
 }
 
 fn burst_unit(serial: &Unit, reference_ids: &[String]) -> Unit {
-    let mut unit = Unit { id: Suffix::Burst(1).after(&serial.id), seed: 3, ..serial.clone() };
+    let id = Suffix::Burst(1).after(&serial.id);
+    let mut unit = Unit { id, role: UnitRole::Burst, seed: 3, ..serial.clone() };
     unit.update_state_check(|spec| {
         spec.is_serial = false;
         spec.references = reference_ids.to_vec();
@@ -407,9 +419,8 @@ fn reference_unit(subject: &Unit, baseline_id: &str) -> Option<Unit> {
         content = json!([content, "unrecorded"]);
     }
     let hash = sha256_of(content.to_string().as_bytes());
-    let kind = if unit.is_scaled() { ReferenceKind::Pair } else { ReferenceKind::PairAndBurst };
-    let id = UnitId::parse(baseline_id).in_family(&kind.family(&hash[..8]));
-    Some(Unit { id, kind: UnitKind::Baseline, seed: 1, ..unit })
+    let id = UnitId::parse(baseline_id).in_family(&unit.reference_kind().family(&hash[..8]));
+    Some(Unit { id, role: UnitRole::Serial(PairMember::First), seed: 1, ..unit })
 }
 
 fn remove_bad_messages(unit: &mut Unit) {

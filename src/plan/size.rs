@@ -7,7 +7,7 @@ use std::rc::Rc;
 use super::build::scenario_variant;
 use super::candidates::{Candidate, controls};
 use super::unit::build_unit;
-use super::{Cell, UnitKind};
+use super::{Cell, UnitRole};
 use crate::suite::problem::{Problem, ProblemDetails};
 use crate::suite::rule::Rule;
 
@@ -86,7 +86,7 @@ fn unit_size(candidate: &Candidate<'_>) -> u64 {
     let Candidate { scenario, resolved, .. } = candidate;
     let variant = scenario_variant(scenario.spec, resolved, None);
     let fixed = &scenario.fixed_parts;
-    let unit = build_unit(String::new(), UnitKind::Subject, &resolved.target, 0, variant, fixed);
+    let unit = build_unit(String::new(), UnitRole::Subject, &resolved.target, 0, variant, fixed);
     let json = serde_json::to_vec(&unit).unwrap_or_default();
     1 + json.len() as u64 / UNIT_BYTES
 }

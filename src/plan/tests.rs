@@ -335,11 +335,11 @@ fn controls_run_once_per_client_and_baselines_once_per_server() {
     let controls: BTreeSet<&str> = plan
         .units
         .iter()
-        .filter(|unit| matches!(unit.kind, UnitKind::Control(_)))
+        .filter(|unit| unit.role.is_control())
         .map(|unit| unit.server.pin.as_str())
         .collect();
     assert_eq!(controls, BTreeSet::from(["4.2.4", "4.3.1"]), "the first set's servers only");
-    let baselines = plan.units.iter().filter(|unit| unit.kind == UnitKind::Baseline).count();
+    let baselines = plan.units.iter().filter(|unit| unit.role == UnitRole::Baseline).count();
     assert_eq!(baselines, 4);
     let older = plan.cells.iter().find(|cell| cell.id.contains("@kafka-4.1.2")).unwrap();
     assert!(older.controls[0].unit.contains("@kafka-4.3.1"), "{:?}", older.controls);

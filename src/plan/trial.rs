@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Cell, Plan};
 pub(crate) use crate::names::identity::Trial;
-use crate::names::identity::{CellId, ScenarioId, TRY_PROPERTY, UnitId};
+use crate::names::identity::{CellId, ScenarioId, UnitId};
 
 /// The scenario that shows whether a version works at all.
 pub(crate) const FAULT_FREE: &str = "fault-free";
@@ -15,15 +15,12 @@ impl Cell {
         ScenarioId::parse(&self.scenario).name
     }
 
-    pub(crate) fn move_to_scenario(&mut self, scenario: String) {
+    /// Makes it this trial of the scenario of `try` with this name.
+    pub(crate) fn move_to_trial(&mut self, trial: Trial, name: &str) {
+        let scenario = trial.scenario_id(name);
         self.id = CellId { scenario: &scenario, ..CellId::parse(&self.id) }.to_string();
         self.scenario = scenario;
-    }
-
-    /// Every cell of an ordinary run is `New`.
-    pub(crate) fn trial(&self) -> Trial {
-        let trial = ScenarioId::parse(&self.scenario).trial();
-        trial.filter(|_| self.property == TRY_PROPERTY).unwrap_or(Trial::New)
+        self.trial = trial;
     }
 }
 
@@ -37,7 +34,7 @@ pub(crate) enum Renewed {
 
 impl Plan {
     pub(crate) fn cell_of_trial(&self, trial: Trial, name: &str) -> Option<&Cell> {
-        self.cells.iter().find(|cell| cell.trial() == trial && cell.name() == name)
+        self.cells.iter().find(|cell| cell.trial == trial && cell.name() == name)
     }
 
     /// The same cells as another trial, with new ids for their renewed units.
@@ -49,7 +46,8 @@ impl Plan {
             }
         };
         for cell in &mut self.cells {
-            cell.move_to_scenario(trial.scenario_id(cell.name()));
+            let name = cell.name().to_owned();
+            cell.move_to_trial(trial, &name);
             cell.rename_units(&rename);
             cell.compares_findings = true;
         }

@@ -3,7 +3,7 @@
 
 use sha2::{Digest, Sha256};
 
-use super::{ClientPin, LeaseKind, OtherClient, REDRIVER, ServerKey, Unit, UnitKind};
+use super::{ClientPin, LeaseKind, OtherClient, REDRIVER, ServerKey, Unit, UnitRole};
 use crate::checks::{Pin, PinSubject, Scope};
 use crate::names::{BrokerKind, Role, ServerKind};
 use crate::spec::FaultSpec;
@@ -90,7 +90,7 @@ impl UnitTarget {
 /// `variant` is the scenario with its client options and, for a control, the defect applied.
 pub(super) fn build_unit(
     id: String,
-    kind: UnitKind,
+    role: UnitRole,
     target: &UnitTarget,
     plan_seed: u64,
     mut variant: EffectiveScenario,
@@ -128,7 +128,7 @@ pub(super) fn build_unit(
     Unit {
         seed: unit_seed(plan_seed, &id),
         id,
-        kind,
+        role,
         broker,
         lease,
         database_lease: lease_kind(&database, &variant.faults),

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Plan, Unit, UnitKind};
+use super::{PairMember, Plan, Unit, UnitRole};
 use crate::checks::state::StateSpec;
 
 impl Unit {
@@ -48,9 +48,11 @@ impl Plan {
     /// Copies of the two references of a check, which do not send these requests.
     pub(crate) fn units_without(&self, spec: &StateSpec, unsent: &BTreeSet<u32>) -> Vec<Unit> {
         let Some(ids) = spec.references_without(unsent) else { return Vec::new() };
-        let copy = |(index, id): (usize, &String)| {
+        let copy = |(index, member): (usize, PairMember)| {
             let reference = self.unit(&spec.references[index])?;
-            let mut unit = Unit { id: id.clone(), records: None, ..reference.clone() };
+            let role = UnitRole::WithoutRequests(member);
+            let mut unit =
+                Unit { id: ids[index].clone(), role, records: None, ..reference.clone() };
             unit.update_state_check(|check| {
                 check.references = ids[..index].to_vec();
                 check.unsent.clone_from(unsent);
@@ -58,7 +60,7 @@ impl Plan {
             });
             Some(unit)
         };
-        ids.iter().enumerate().filter_map(copy).collect()
+        [PairMember::First, PairMember::Second].into_iter().enumerate().filter_map(copy).collect()
     }
 
     pub(super) fn add_units_without_endangered_requests(&mut self) {
@@ -70,7 +72,7 @@ impl Plan {
                 added.extend(pair.into_iter().map(|unit| (unit.id.clone(), unit)));
             }
         }
-        let start = self.units.iter().take_while(|unit| unit.kind != UnitKind::Subject).count();
+        let start = self.units.iter().take_while(|unit| unit.role != UnitRole::Subject).count();
         self.units.splice(start..start, added.into_values());
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! The id is a hash of the schedule, so the judge finds the run again, and scenarios share it.
 
-use super::{Plan, Unit, UnitKind};
+use super::{Plan, Unit, UnitRole};
 use crate::checks::state::StateSpec;
 use crate::checks::state::races::{Schedule, WitnessRun};
 use crate::names::Role;
@@ -19,7 +19,7 @@ impl Unit {
     }
 
     pub(crate) fn is_witness(&self) -> bool {
-        self.schedule().is_some() && !self.is_overlap()
+        matches!(self.role, UnitRole::Witness { .. })
     }
 
     /// Whether its verdict can depend on units that are planned after it has run.
@@ -85,7 +85,7 @@ impl Unit {
 impl Plan {
     /// Tells each subject the overlaps of its service and servers.
     pub(super) fn link_overlaps(&mut self) {
-        let is_subject = |unit: &Unit| unit.kind == UnitKind::Subject;
+        let is_subject = |unit: &Unit| unit.role == UnitRole::Subject;
         let overlaps = self.units.iter().filter(|unit| is_subject(unit) && unit.is_overlap());
         let overlaps = Vec::from_iter(overlaps.cloned());
         for unit in self.units.iter_mut().filter(|unit| is_subject(unit) && !unit.is_overlap()) {
@@ -124,12 +124,13 @@ impl Plan {
     fn witness_unit(&self, run: &WitnessRun) -> Option<Unit> {
         let WitnessRun { references, schedule } = run;
         let reference = self.unit(references.first()?)?;
-        let mut unit = Unit { id: run.id(), records: None, ..reference.clone() };
+        let role = UnitRole::Witness { is_repetition: schedule.is_repetition };
+        let mut unit = Unit { id: run.id(), role, records: None, ..reference.clone() };
         if schedule.is_repetition {
             unit.seed += 1;
         }
         unit.update_state_check(|spec| {
-            // A unit with one reference starts its sequences and its clock elsewhere.
+            // Like the second serial run, a repetition follows only the first.
             let count = if schedule.is_repetition { 1 } else { references.len() };
             spec.references = references[..count].to_vec();
             spec.schedule = Some(schedule.clone());

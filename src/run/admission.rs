@@ -18,8 +18,7 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::store::find_history;
 use crate::names::Role;
-use crate::names::identity::UnitId;
-use crate::plan::{LeaseKind, Unit, UnitKind};
+use crate::plan::{LeaseKind, Unit, UnitRole};
 use crate::suite::program::ProgramSpec;
 
 /// Added to the priority of each unit that is not urgent.
@@ -29,8 +28,8 @@ const ORDINARY_PRIORITY: usize = usize::MAX / 2;
 pub(super) struct Admission {
     /// The ids of the units that were added to a running stage.
     urgent: Mutex<BTreeSet<String>>,
-    /// The ids of the units that have not ended.
-    pending: watch::Sender<BTreeSet<String>>,
+    /// The roles of the units that have not ended, by id.
+    pending: watch::Sender<BTreeMap<String, UnitRole>>,
     /// The priorities of the service units that wait only for a broker or a job slot. Locks serve
     /// in order of arrival, so only the first of these may queue for one.
     ready: watch::Sender<BTreeSet<usize>>,
@@ -71,8 +70,8 @@ impl Drop for AdmissionGuard<'_> {
 impl Admission {
     /// Announces the units of a stage. `jobs` is how many may run at once.
     pub(super) fn add_pending(&self, units: &[Unit], jobs: usize) {
-        let ids = units.iter().map(|unit| unit.id.clone());
-        self.pending.send_modify(|pending| pending.extend(ids));
+        let roles = units.iter().map(|unit| (unit.id.clone(), unit.role.clone()));
+        self.pending.send_modify(|pending| pending.extend(roles));
         let claimants = units.iter().filter(|unit| self.claims_broker(unit)).count();
         let worthwhile = Machine::now().extra_brokers(units.len()).min(claimants);
         // The copies of an earlier stage are still running.
@@ -87,7 +86,7 @@ impl Admission {
 
     /// Lets the units start that wait for this one.
     pub(super) fn note_ended(&self, unit: &str) {
-        self.pending.send_if_modified(|pending| pending.remove(unit));
+        self.pending.send_if_modified(|pending| pending.remove(unit).is_some());
     }
 
     /// All workloads of a service have the same ports, so one pair of fault-free runs is enough.
@@ -207,15 +206,12 @@ impl Admission {
     async fn wait_for_predecessors(&self, unit: &Unit) {
         for id in &unit.predecessor_ids() {
             // This cannot fail, because the sender lives as long as `self`.
-            let _ = self.pending.subscribe().wait_for(|pending| !pending.contains(id)).await;
+            let _ = self.pending.subscribe().wait_for(|pending| !pending.contains_key(id)).await;
         }
         // Controls and baselines go first, so that an interrupted schedule can still be judged.
-        if unit.chaos().is_some() && unit.kind == UnitKind::Subject {
-            let goes_first = |id: &String| {
-                let id = UnitId::parse(id);
-                id.is_control() || id.family == UnitId::BASELINE_FAMILY
-            };
-            let _ = self.pending.subscribe().wait_for(|ids| !ids.iter().any(goes_first)).await;
+        if unit.chaos().is_some() && unit.role == UnitRole::Subject {
+            let goes_first = |role: &UnitRole| role.is_control() || *role == UnitRole::Baseline;
+            let _ = self.pending.subscribe().wait_for(|all| !all.values().any(goes_first)).await;
         }
     }
 

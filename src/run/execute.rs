@@ -37,7 +37,7 @@ use crate::effects::postgres::UnitDatabase;
 use crate::env::EnvError;
 use crate::env::health::HealthMonitor;
 use crate::names::BrokerKind;
-use crate::plan::{Plan, Unit, UnitKind};
+use crate::plan::{Plan, Unit};
 use crate::process::spawner::{ProcessSpec, Spawner};
 use crate::spec::FaultSpec;
 use crate::suite::model::PhaseEndCondition;
@@ -270,8 +270,7 @@ pub(crate) fn longest_first(units: &[Unit]) -> Vec<Unit> {
     let mut units = units.to_vec();
     units.sort_by_key(|unit| {
         // The cells of a service share their control, and none can pass before it has ended.
-        let is_shared_control =
-            matches!(unit.kind, UnitKind::Control(_)) && unit.state_check().is_some();
+        let is_shared_control = unit.role.is_control() && unit.state_check().is_some();
         std::cmp::Reverse((unit.is_reference(), is_shared_control, expected_wait_ms(unit)))
     });
     units
@@ -283,7 +282,7 @@ pub(crate) fn longest_first(units: &[Unit]) -> Vec<Unit> {
 pub(crate) fn first_failure_soonest(mut units: Vec<Unit>) -> Vec<Unit> {
     units.sort_by_key(|unit| {
         let restarts_broker = unit.faults.iter().any(|fault| fault.takes_down(unit.server.kind));
-        let is_control = matches!(unit.kind, UnitKind::Control(_));
+        let is_control = unit.role.is_control();
         let only_waits =
             unit.faults.iter().filter_map(FaultSpec::as_interaction).any(|fault| fault.until_exit);
         (is_control, restarts_broker, !only_waits, unit.is_reference(), expected_wait_ms(unit))

@@ -18,7 +18,7 @@ const MAX_SHOWN_FIELDS: usize = 12;
 
 pub(super) async fn record(context: &UnitContext) -> Result<(), EnvError> {
     let Some(spec) = context.unit.state_check() else { return Ok(()) };
-    let is_first_run = context.unit.is_reference() && spec.references.is_empty();
+    let is_first_run = context.unit.role.is_first_of_pair();
     for (index, query) in expectations::queries(spec).iter().enumerate() {
         let statement =
             expectations::statement_of(query).map_err(|e| EnvError::new("expect", e))?;

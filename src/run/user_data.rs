@@ -19,7 +19,7 @@ use crate::evidence::event::Event;
 use crate::evidence::event::table::Table;
 use crate::evidence::secrets::RecordFilter;
 use crate::names::event_id::ordinal_of;
-use crate::plan::{Unit, UnitKind};
+use crate::plan::Unit;
 use crate::verdict::state::keeps_key_order;
 
 /// The message properties that the runner and its producers set.
@@ -135,7 +135,7 @@ pub(super) fn record_tables(context: &UnitContext, mut tables: Vec<Table>, start
             originals: [&originals, &*fault_free],
             start_ms,
             end_ms: now_ms(),
-            is_control: matches!(context.unit.kind, UnitKind::Control(_)),
+            is_control: context.unit.role.is_control(),
         };
         disclosure.add_missing_tables(&mut tables);
         disclose(unit, &disclosure, &mut tables);

@@ -12,9 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 
 use self::entities::Renewal;
 use self::order::successor_of_bad_message;
-pub(super) use self::order::{
-    choose_partition, goes_topic_by_topic, is_second_reference, publish_order,
-};
+pub(super) use self::order::{choose_partition, goes_topic_by_topic, publish_order};
 use super::script::shapes;
 use crate::evidence::event::PlannedEvent;
 use crate::evidence::hashing::sha256_of;
@@ -77,7 +75,7 @@ pub(super) fn uses_message_time(unit: &Unit) -> bool {
 /// Fixes the value of `{now}`, so that a copy of an event has the bytes of its original.
 pub(super) fn assign_message_time(unit: &mut Unit, now_s: i64) {
     if uses_message_time(unit) {
-        let now = MessageTime::before(now_s, is_second_reference(unit));
+        let now = MessageTime::before(now_s, unit.role.is_repetition());
         unit.update_state_check(|check| check.generated.now = Some(now));
     }
 }

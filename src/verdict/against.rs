@@ -106,7 +106,7 @@ impl<'a> Comparer<'a> {
         evidence: RunEvidence<'a>,
         trials: impl Iterator<Item = Judged<'b>>,
     ) -> Self {
-        let old = trials.filter(|(cell, _)| matches!(cell.trial(), Trial::Old | Trial::OldAgain));
+        let old = trials.filter(|(cell, _)| matches!(cell.trial, Trial::Old | Trial::OldAgain));
         let findings = old.flat_map(|(_, report)| &report.findings);
         let compares_findings = evidence.plan.cells.iter().any(|cell| cell.compares_findings);
         Self { evidence, old_risks: findings.filter_map(risk_of).collect(), compares_findings }
@@ -134,7 +134,7 @@ impl<'a> Comparer<'a> {
     fn compare(&self, cell: &Cell, new: &mut CellReport, others: &[Judged<'_>]) -> Summary {
         let trial = |wanted: Trial| {
             let mut trials = others.iter().copied();
-            trials.find(|(other, _)| other.name() == cell.name() && other.trial() == wanted)
+            trials.find(|(other, _)| other.name() == cell.name() && other.trial == wanted)
         };
         let old = Vec::from_iter([Trial::Old, Trial::OldAgain].into_iter().filter_map(trial));
         let repeated = trial(Trial::NewAgain);
@@ -210,7 +210,7 @@ pub(crate) fn combine(
 ) -> (Vec<Cell>, Vec<CellReport>, Summaries) {
     let mut summaries = Summaries::new();
     let (mut shown, others): (Vec<_>, Vec<_>) =
-        cells.iter().zip(reports).partition(|(cell, _)| cell.trial() == Trial::New);
+        cells.iter().zip(reports).partition(|(cell, _)| cell.trial == Trial::New);
     if shown.is_empty() {
         let (cells, reports) = others
             .into_iter()

@@ -4,7 +4,6 @@
 use super::races::witnessed_spec;
 use super::state::{is_order_binding, references};
 use crate::evidence::source::HistorySource;
-use crate::names::identity::UnitId;
 use crate::plan::{Cell, Plan, Unit};
 
 /// The units whose comparison with the serial runs can fail the cell. An overlap repeats its own
@@ -13,10 +12,9 @@ pub(crate) fn compared_units<'a>(plan: &'a Plan, cell: &Cell) -> Vec<&'a Unit> {
     // A long workload and its control have the burst of a short one.
     let members = cell.unit_ids().filter_map(|id| plan.unit(&id));
     let burst_ids = Vec::from_iter(members.filter_map(|unit| unit.state_check()?.burst.as_ref()));
-    let baseline = UnitId::parse(&cell.baseline);
     let is_compared = |unit: &&Unit| {
         if unit.is_burst() {
-            burst_ids.contains(&&unit.id) || UnitId::parse(&unit.id).is_burst_of(&baseline)
+            burst_ids.contains(&&unit.id) || unit.is_burst_of(cell)
         } else {
             unit.state_check().is_some_and(|spec| spec.burst.is_some() && spec.withheld.is_none())
                 && !unit.is_overlap()

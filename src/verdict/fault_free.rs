@@ -15,7 +15,6 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::decision::{Decision, Stall};
 use crate::names::event_id::event_id;
-use crate::names::identity::UnitId;
 use crate::names::{Cause, Outcome};
 use crate::plan::{Cell, Plan, Unit};
 
@@ -27,7 +26,6 @@ pub(super) fn failed_run<'a>(
     if cell.burst_id().is_none() || cell.unsupported.is_some() {
         return None;
     }
-    let baseline = UnitId::parse(&cell.baseline);
     let mut ids = Vec::from_iter(cell.baseline_ids());
     // The control of a long workload has short runs of its own, in which every event is alone.
     let controls = cell.controls.iter().filter_map(|control| units.get(control.unit.as_str()));
@@ -36,7 +34,7 @@ pub(super) fn failed_run<'a>(
     let subject = Repetitions::new(cell, units).representative();
     if subject.is_some_and(|subject| subject.failed_findings().next().is_some()) {
         // A redelivery is a fault of its own, for example after a timeout on a busy machine.
-        let repeats = units.iter().filter(|(id, _)| UnitId::parse(id).is_burst_of(&baseline));
+        let repeats = units.iter().filter(|(_, run)| run.unit.is_burst_of(cell));
         let undisturbed = repeats.filter(|(_, run)| !run.details.is_redelivered);
         ids.extend(undisturbed.map(|(id, _)| (*id).to_owned()));
     }
@@ -78,8 +76,7 @@ fn stalls_at_poison(run: &JudgedUnit<'_>) -> bool {
 fn loops_on_poison(run: &JudgedUnit<'_>, history: &History) -> bool {
     let Some(work) = &run.stalled else { return false };
     let mut poison = run.unit.workload.poison.iter().map(|ordinal| event_id(*ordinal));
-    let is_first = run.unit.state_check().is_some_and(|spec| spec.references.is_empty());
-    is_first
+    run.unit.role.is_first_of_pair()
         && poison.any(|event| serial_defects::has_stopped_at(history, &event, &work.events))
         && footprints::of(history).any(|footprint| !footprint.tables.is_empty())
         && history.global_events().any(proves_loop)

@@ -11,7 +11,7 @@ use super::{CellReport, fault_free};
 use crate::checks::Finding;
 use crate::checks::state::races::overlap::Undecided;
 use crate::names::{Cause, Outcome};
-use crate::plan::{Cell, UnitKind};
+use crate::plan::Cell;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Ground {
@@ -52,7 +52,7 @@ pub(super) fn of_cell(
     suspects.push(subject);
     for suspect in suspects {
         if let Some(ground) = of_unit(suspect) {
-            let is_fault_free = suspect.unit.kind == UnitKind::Baseline;
+            let is_fault_free = suspect.unit.role.is_fault_free();
             return Some(LocatedGround { ground, is_fault_free });
         }
     }

@@ -18,7 +18,7 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::source::HistorySource;
 use crate::names::{EvidenceSource, Role};
-use crate::plan::{Unit, UnitKind};
+use crate::plan::{Unit, UnitRole};
 use crate::spec::FaultSpec;
 use crate::spec::admin::AdminAction;
 use crate::suite::model::PhaseEndCondition;
@@ -175,16 +175,20 @@ pub(super) fn of_unit(
     if !has_interactions && !unit.has_bad_message() && !has_rules {
         return Vec::new();
     }
-    let mut notices: Vec<UnitNotice> = match unit.kind {
-        UnitKind::Control(_) => return Vec::new(),
-        UnitKind::Baseline => {
+    let mut notices: Vec<UnitNotice> = match unit.role {
+        UnitRole::Control(_) => return Vec::new(),
+        UnitRole::Baseline
+        | UnitRole::Serial(_)
+        | UnitRole::WithoutRequests(_)
+        | UnitRole::Burst
+        | UnitRole::Witness { .. } => {
             let mut warnings = warnings::of_fault_free_run(history);
             let learned = super::races::witnessed_spec(unit, history, source);
             warnings.extend(learned.and_then(|spec| warnings::of_batching(&spec.learned.batching)));
             let warnings = warnings.into_iter().map(UnitNotice::Warning);
             warnings.chain(risks_without_faults(unit, spec, history)).collect()
         }
-        UnitKind::Subject => {
+        UnitRole::Subject => {
             let is_confirmed = unit.chaos().is_some() || faults.iter().all(|fault| fault.landed);
             let is_usable = is_confirmed && final_reads_done(history);
             let assessments = if is_usable { assess(unit, history, source) } else { None };

@@ -9,7 +9,7 @@ use crate::checks::state::risks::{Assessment, Evidence};
 use crate::evidence::History;
 use crate::evidence::source::HistorySource;
 use crate::plan::attempts::last_attempt_id;
-use crate::plan::{Unit, UnitKind};
+use crate::plan::{Unit, UnitRole};
 
 /// `None` unless the unit is an overlap whose fault-free runs exist.
 pub(crate) fn overlap_verdict(
@@ -45,7 +45,7 @@ pub(crate) fn witnessed_spec(
 }
 
 fn runs_freely(unit: &Unit) -> bool {
-    let is_compared = unit.kind == UnitKind::Subject || unit.is_burst();
+    let is_compared = unit.role == UnitRole::Subject || unit.is_burst();
     is_compared && unit.may_need_witnesses() && !unit.is_overlap()
 }
 

@@ -145,7 +145,7 @@ pub(crate) fn judge_trials(evidence: RunEvidence<'_>) -> Vec<CellReport> {
     let RunEvidence { plan, run, .. } = evidence;
     let subject_ids = BTreeSet::from_iter(plan.cells.iter().flat_map(|cell| cell.subject_ids()));
     let is_needed =
-        |unit: &Unit| unit.kind != crate::plan::UnitKind::Subject || subject_ids.contains(&unit.id);
+        |unit: &Unit| unit.role != crate::plan::UnitRole::Subject || subject_ids.contains(&unit.id);
     let units = judge_units(evidence, is_needed);
     plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect()
 }

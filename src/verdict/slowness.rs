@@ -10,7 +10,7 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::starvation::Starvation;
 use crate::names::{Cause, ServerKind};
-use crate::plan::{Unit, UnitKind};
+use crate::plan::Unit;
 
 /// Checks whose violations no further work could undo.
 const SAFETY_CHECKS: [&str; 9] = [
@@ -66,7 +66,7 @@ pub(super) fn allow_for_late_crash(
 ) -> Option<EvidenceProblem> {
     let commit_mode = unit.database.settings.get("synchronous_commit")?;
     let has_crash = unit.faults.iter().any(|fault| fault.takes_down(ServerKind::Postgres));
-    if commit_mode != "off" || !has_crash || matches!(unit.kind, UnitKind::Control(_)) {
+    if commit_mode != "off" || !has_crash || unit.role.is_control() {
         return None;
     }
     let survived = findings

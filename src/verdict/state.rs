@@ -19,7 +19,7 @@ use crate::evidence::event::table::TableKind;
 use crate::evidence::source::HistorySource;
 use crate::names::setting_names::SettingNames;
 use crate::names::{BrokerKind, EvidenceSource, Role};
-use crate::plan::{Unit, UnitKind};
+use crate::plan::{Unit, UnitRole};
 use crate::suite::model::SubscriptionType;
 use crate::suite::program::ProgramSpec;
 
@@ -124,14 +124,14 @@ fn compare_state(
     // The burst is compared with both serial runs, and reports where those disagree.
     let reference = |index: usize| match spec.references.get(index).filter(|_| !spec.is_serial) {
         Some(id) => source.load_whole(id)?.ok(),
-        None => (unit.kind == UnitKind::Baseline).then_some(Cow::Borrowed(history)),
+        None => unit.role.is_fault_free().then_some(Cow::Borrowed(history)),
     };
     let [first, second] = [reference(0)?, reference(1)?];
     let references = [first.as_ref(), second.as_ref()];
     let is_ordered = is_order_binding(unit, history);
     let comparison = spec.compare(history, references, is_ordered, setting_names);
     // The groups of a volume can lose events too, and then differ from each other.
-    let may_have_lost = unit.is_burst() || unit.is_scaled() && unit.kind == UnitKind::Subject;
+    let may_have_lost = unit.is_burst() || unit.is_scaled() && unit.role == UnitRole::Subject;
     if may_have_lost
         && spec.learned.testimony.lack.is_none()
         && comparison.1.open_questions.is_empty()
@@ -223,7 +223,7 @@ fn undeclared_topics(unit: &Unit, history: &History) -> Vec<Caveat> {
         dlqs.any(|table| table.aliases == std::slice::from_ref(topic))
     };
     // What a service does with a bad message is not judged.
-    let is_judged = unit.kind == UnitKind::Subject && !unit.has_bad_message();
+    let is_judged = unit.role == UnitRole::Subject && !unit.has_bad_message();
     let written = UsedNames::all_in(history).filter(|_| is_judged).flat_map(|used| &used.written);
     let caveats = written.map(|write| &write.topic).filter_map(|topic| {
         if is_observed_dlq(topic) && !unit.further_dlqs().contains(&topic) {

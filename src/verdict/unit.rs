@@ -24,7 +24,7 @@ use crate::evidence::event::SettleStep;
 use crate::evidence::source::{LoadError, LoadedHistory};
 use crate::names::setting_names::SettingNames;
 use crate::names::{Cause, EventSet};
-use crate::plan::{Unit, UnitKind};
+use crate::plan::Unit;
 use crate::spec::FaultSpec;
 
 /// It names no unit, so that reports can group the cells that have this reason.
@@ -214,7 +214,7 @@ impl<'a> JudgedUnit<'a> {
         anomalies: &EventAnomalies,
     ) {
         // A negative control only has to show that the check notices work that was left undone.
-        let is_control = matches!(self.unit.kind, UnitKind::Control(_));
+        let is_control = self.unit.role.is_control();
         let failing_state = if is_control { WorkState::NotDue } else { WorkState::Stalled };
         let mut late = slowness::delayed_by_overload(self.unit, history, cpus, &self.findings)
             .filter(|_| !is_control);

@@ -27,7 +27,7 @@ use crate::run_fixture::assertions::*;
 use crate::run_fixture::*;
 use ackproof::internals::{
     Bound, Event, EventSet, Exit, Failpoint, FaultSpec, FaultStage, FindingResult,
-    MissingCapability, ReadKind, UnitKind,
+    MissingCapability, ReadKind, UnitRole,
 };
 use ackproof::{Cause, Outcome};
 
@@ -269,7 +269,7 @@ fn control_run_as_a_cell_fails_if_caught_and_is_otherwise_inconclusive() {
             fixture.cell_mut().only_control = true;
             fixture.cell_mut().controls.clear();
             fixture.cell_mut().subject = unit.to_owned();
-            fixture.unit_mut(CONTROL).kind = UnitKind::Control(String::from("no-inbox"));
+            fixture.unit_mut(CONTROL).role = UnitRole::Control(String::from("no-inbox"));
         })
     };
     assert_outcome(&judge_as_control(CONTROL), Outcome::Fail, None, "effects: expected exactly 1");

@@ -20,7 +20,7 @@ fn compare(recording: &str, [old, new]: [&str; 2], compares_findings: bool) -> C
     let cells = trials.map(|(trial, name)| {
         let recorded = plan.cell_of_trial(Trial::New, name).expect("a recorded scenario");
         let mut cell = Cell { compares_findings, ..recorded.clone() };
-        cell.move_to_scenario(trial.scenario_id(new));
+        cell.move_to_trial(trial, new);
         cell
     });
     plan.cells = Vec::from(cells);

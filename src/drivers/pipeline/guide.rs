@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use super::options::OnFailure;
-use crate::plan::{Cell, Plan, Unit, UnitKind};
+use crate::plan::{Cell, Plan, Unit};
 use crate::reports::service::facts::FullNames;
 use crate::run::execute::expected_wait_ms;
 
@@ -55,7 +55,7 @@ pub(crate) fn start_early(
     start_first(scenarios, plan, units);
     if on_failure == OnFailure::GoOn {
         units.sort_by_key(|unit| {
-            let is_needed = unit.is_reference() || matches!(unit.kind, UnitKind::Control(_));
+            let is_needed = unit.is_reference() || unit.role.is_control();
             !is_needed && expected_wait_ms(unit) < LONG_WAIT_MS
         });
         let first = plan.cells.iter().find(|cell| scenarios.contains(&cell.scenario));

@@ -13,7 +13,7 @@ use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::names::Outcome;
 use crate::names::identity::{ScenarioId, TRY_PROPERTY};
 use crate::plan::trial::{FAULT_FREE, Trial};
-use crate::plan::{Cell, Plan, UnitKind};
+use crate::plan::{Cell, Plan, UnitRole};
 use crate::reports::cell_progress::CellVerdict;
 use crate::reports::service::explanation::live_finding;
 use crate::reports::service::facts::FullNames;
@@ -102,10 +102,10 @@ impl LiveVerdicts {
             return display_name(cell, &state.full_names);
         }
         let mut units = state.plan.iter().flat_map(|plan| &plan.units);
-        let name = match units.find(|unit| unit.id == id).map(|unit| &unit.kind) {
-            Some(UnitKind::Baseline) => FAULT_FREE,
-            Some(UnitKind::Control(_)) => "a self-check",
-            Some(UnitKind::Subject) | None => "a further scenario",
+        let name = match units.find(|unit| unit.id == id).map(|unit| &unit.role) {
+            Some(UnitRole::Control(_)) => "a self-check",
+            Some(UnitRole::Subject) | None => "a further scenario",
+            Some(_) => FAULT_FREE,
         };
         name.to_owned()
     }
@@ -240,7 +240,7 @@ fn finding_of(cell: &CellReport) -> Option<String> {
 /// its repetition, it has no verdict before it is compared with the old version.
 fn is_shown(cell: &Cell) -> bool {
     let stands_in = cell.name() == FAULT_FREE
-        && (cell.subject == cell.baseline || cell.trial() == Trial::NewAgain);
+        && (cell.subject == cell.baseline || cell.trial == Trial::NewAgain);
     cell.unsupported.is_none() && !stands_in
 }
 
@@ -248,7 +248,7 @@ fn is_shown(cell: &Cell) -> bool {
 fn display_name(cell: &Cell, full_names: &FullNames) -> String {
     let id = ScenarioId::parse(&cell.scenario);
     let name = full_names.of(id.name);
-    match cell.trial() {
+    match cell.trial {
         Trial::New if id.property == Some(TRY_PROPERTY) => name.to_owned(),
         Trial::New => cell.id.clone(),
         further_trial => further_trial.scenario_id(name),

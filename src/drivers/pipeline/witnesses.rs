@@ -9,7 +9,7 @@ use super::stages::{FinishedStages, Staging};
 use crate::checks::state::races::WitnessRun;
 use crate::evidence::source::HistorySource;
 use crate::plan::attempts::last_attempt_id;
-use crate::plan::{Cell, Plan, Unit, UnitKind};
+use crate::plan::{Cell, Plan, Unit, UnitRole};
 use crate::suite::manifest::MissingCapability;
 use crate::verdict::races::{self, Pending};
 
@@ -32,7 +32,7 @@ impl WitnessPlanner {
     pub(crate) fn defer_overlaps(&mut self, plan: &mut Plan) {
         let selected = BTreeSet::from_iter(plan.cells.iter().map(|cell| &cell.subject));
         let is_deferred = |unit: &Unit| {
-            unit.kind == UnitKind::Subject && unit.is_overlap() && !selected.contains(&unit.id)
+            unit.role == UnitRole::Subject && unit.is_overlap() && !selected.contains(&unit.id)
         };
         let overlaps = plan.units.iter().filter(|unit| is_deferred(unit));
         let references = BTreeSet::from_iter(overlaps.flat_map(Unit::predecessor_ids));

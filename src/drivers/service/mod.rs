@@ -243,8 +243,8 @@ impl ServiceTest {
     /// The suite that follows from the fault-free runs in the output of an earlier run.
     #[cfg(test)]
     pub(crate) fn derive_suite(&self, out: &std::path::Path) -> Option<String> {
-        use crate::checks::state::StateSpec;
         use crate::evidence::History;
+        use crate::plan::UnitRole;
         use crate::plan::attempts::family_of;
         let history_of = |unit: &Unit| {
             let path = crate::evidence::store::find_history(out, &unit.id);
@@ -255,9 +255,8 @@ impl ServiceTest {
         let family = family_of(&plan.units.first()?.id);
         let first_stage = plan.units.iter().take_while(|unit| family_of(&unit.id) == family);
         // Witness runs, and runs without a failed request, are planned after the scenarios.
-        let is_original = |spec: &StateSpec| spec.schedule.is_none() && spec.unsent.is_empty();
-        let fault_free = first_stage
-            .filter(|unit| unit.is_reference() && unit.state_check().is_some_and(is_original));
+        let fault_free =
+            first_stage.filter(|unit| matches!(unit.role, UnitRole::Serial(_) | UnitRole::Burst));
         let histories: Vec<History> = fault_free.filter_map(history_of).collect();
         let mut exploration = Exploration::new(self.clone(), &self.plan_draft().ok()?.plan);
         exploration.test.service.aim(&histories);
@@ -360,6 +359,6 @@ fn fault_free_stage(mut plan: Plan) -> Result<Plan, PlanError> {
         controls: Vec::new(),
         ..first_cell.clone()
     };
-    cell.move_to_scenario(Trial::New.scenario_id(FAULT_FREE));
+    cell.move_to_trial(Trial::New, FAULT_FREE);
     Ok(Plan { cells: vec![cell], ..plan }.without_unused_units())
 }

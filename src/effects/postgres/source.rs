@@ -50,7 +50,7 @@ impl EffectSource for PostgresTables<'_> {
         let state_check = self.unit.state_check();
         self.database.start_auditing(&services, state_check.map(|_| owner_of_other_tables)).await?;
         // In the second fault-free run, values from sequences must differ from the first.
-        if state_check.is_some_and(|check| check.references.len() == 1) {
+        if self.unit.role.is_repetition() {
             self.database.advance_sequences().await?;
         }
         Ok(())

@@ -10,7 +10,7 @@ use tokio::sync::RwLock;
 use super::{EffectsDatabase, UnitDatabase, acquire_with_retry, quote_identifier, replication};
 use crate::env::{EnvError, round};
 use crate::names::identity::UnitId;
-use crate::plan::{LeaseKind, Unit};
+use crate::plan::{LeaseKind, PairMember, Unit, UnitRole};
 
 /// Fewer rows are loaded about as fast as they are copied.
 const MIN_ROWS: u64 = 10_000;
@@ -45,14 +45,11 @@ pub(super) struct Template {
 impl Template {
     fn suits(&self, unit: &Unit) -> bool {
         let Some(check) = unit.state_check() else { return false };
-        let is_compared = match check.references.as_slice() {
-            [first, _] => *first == self.reference,
+        let is_compared = if unit.role == UnitRole::WithoutRequests(PairMember::First) {
             // It stands in for that run after a failed request, and its id extends that run's.
-            [] => {
-                !check.unsent.is_empty()
-                    && UnitId::parse(&unit.id).extends(&UnitId::parse(&self.reference))
-            }
-            _ => false,
+            UnitId::parse(&unit.id).extends(&UnitId::parse(&self.reference))
+        } else {
+            matches!(check.references.as_slice(), [first, _] if *first == self.reference)
         };
         is_compared && self.round == round::current() && copyable_schemas(unit) == self.schemas
     }
@@ -70,8 +67,7 @@ fn copyable_schemas(unit: &Unit) -> Vec<String> {
 }
 
 fn is_first_reference(unit: &Unit) -> bool {
-    let check = unit.state_check().filter(|_| unit.is_reference());
-    check.is_some_and(|check| check.references.is_empty() && check.unsent.is_empty())
+    unit.role == UnitRole::Serial(PairMember::First)
 }
 
 impl EffectsDatabase {

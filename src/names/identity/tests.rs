@@ -23,7 +23,6 @@ fn every_suffix_keeps_its_spelling() {
         let id = format!("{REFERENCE}+again{text}");
         let parsed = UnitId::parse(&id);
         assert_eq!(parsed.suffixes, [Suffix::SecondRun, suffix]);
-        assert_eq!(parsed.is_control(), text == "~without-7");
         assert_eq!(parsed.to_string(), id);
     }
     assert_eq!(Suffix::Repetition(1).after(REFERENCE), REFERENCE);
@@ -50,17 +49,18 @@ fn a_trial_and_an_attempt_are_families_of_their_own() {
 }
 
 #[test]
-fn a_burst_belongs_to_one_family_and_target() {
+fn a_derived_unit_belongs_to_one_family_and_target() {
     let reference = UnitId::parse("reference-1a@k");
     assert_eq!(reference.reference_kind(), Some(ReferenceKind::PairAndBurst));
+    assert_eq!(UnitId::parse("reference-data.a@k+recording").reference_kind(), None);
     for (id, expected) in [
         ("reference-1a@k+burst", true),
         ("reference-1a@k+burst-4", true),
-        ("reference-1a@k+again", false),
+        ("reference-1a@k+again", true),
         ("reference-1a@p+burst", false),
         ("reference-1a.old@k+burst", false),
     ] {
-        assert_eq!(UnitId::parse(id).is_burst_of(&reference), expected, "{id}");
+        assert_eq!(UnitId::parse(id).extends(&reference), expected, "{id}");
     }
 }
 

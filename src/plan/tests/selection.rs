@@ -184,7 +184,7 @@ fn a_scenario_with_repeat_is_one_cell_with_a_unit_for_each_run() {
         .collect();
     let seeds: BTreeSet<u64> = units.iter().map(|unit| unit.seed).collect();
     assert_eq!(seeds.len(), 3);
-    assert!(units.iter().all(|unit| unit.kind == UnitKind::Subject));
+    assert!(units.iter().all(|unit| unit.role == UnitRole::Subject));
     assert!(plan.cells[1..].iter().all(|cell| cell.rate.is_none()));
     // The scenario's seed overrides the plan's seed, but only for the subject's units.
     let reseeded = planned(&Request { seed: 8, ..request.clone() });

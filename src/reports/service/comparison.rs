@@ -133,7 +133,7 @@ pub(crate) fn read_changes(dir: &Path, plan: &Plan, source: HistorySource<'_>) -
         Some((reference.workload.events, reference.topology.partitions))
     };
     let is_comparable = |cell: &&Cell| {
-        cell.trial() == Trial::New
+        cell.trial == Trial::New
             && !has_old_reference(cell.name())
             && size_of(cell) == size_of(old_cell)
     };

@@ -19,10 +19,6 @@ fn topic_order(unit: &Unit) -> Option<TopicOrder> {
     unit.faults.iter().find_map(|fault| fault.as_interaction()?.topic_order)
 }
 
-pub(in crate::run) fn is_second_reference(unit: &Unit) -> bool {
-    unit.state_check().is_some_and(|check| check.references.len() == 1)
-}
-
 /// If the n-th event is a bad message, the good event that follows it.
 pub(super) fn successor_of_bad_message(unit: &Unit, ordinal: u32) -> Option<u32> {
     unit.state_check()?.bad_message_before.filter(|_| ordinal > unit.good_events())
@@ -43,7 +39,7 @@ pub(in crate::run) fn publish_order(unit: &Unit) -> Box<dyn Iterator<Item = u32>
         return order_of_keys(unit);
     }
     let mut ordinals: Vec<u32> = order_of_keys(unit).collect();
-    if is_second_reference(unit) || topic_order(unit) == Some(TopicOrder::Reverse) {
+    if unit.role.is_repetition() || topic_order(unit) == Some(TopicOrder::Reverse) {
         ordinals.sort_by_cached_key(|ordinal| Reverse(topic_of(unit, *ordinal)));
     } else {
         ordinals.sort_by_cached_key(|ordinal| topic_of(unit, *ordinal));
@@ -57,7 +53,7 @@ fn order_of_keys(unit: &Unit) -> Box<dyn Iterator<Item = u32> + Send> {
     let ordinals = 1..=unit.workload.events;
     let is_ordered =
         unit.topology.partitions == 1 && !unit.workload.uses(PublishAttribute::Concurrent);
-    if !is_second_reference(unit) || is_ordered || is_large(unit) {
+    if !unit.role.is_repetition() || is_ordered || is_large(unit) {
         return Box::new(ordinals);
     }
     let mut ordinals: Vec<u32> = ordinals.collect();

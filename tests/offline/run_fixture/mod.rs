@@ -12,8 +12,8 @@ use ackproof::internals::{
     ContainerState, ControlRef, Defect, Event, EventRef, EventSet, EvidenceSource, Exit, Failpoint,
     FailpointTrigger, FaultSpec, HISTORY_VERSION, History, HistorySource, Host, KillSpec,
     LeaseKind, Level, Limits, PLAN_VERSION, Pin, PinSubject, ProbeTiming, ReadKind, Role,
-    RunEvidence, RunRecord, Scope, ServerKey, ServerKind, SettleStep, TopicRole, Topology, Unit,
-    UnitKind, UnitRun, Workload, judge_histories,
+    RunEvidence, RunRecord, Scope, ServerKey, ServerKind, SettleStep, TopicRole, Topology, Trial,
+    Unit, UnitRole, UnitRun, Workload, judge_histories,
 };
 use ackproof::{CellReport, Plan, RunReport};
 
@@ -137,9 +137,9 @@ fn plan() -> Plan {
         left_out: Vec::new(),
         cells: vec![planned_cell()],
         units: vec![
-            planned_unit(SUBJECT, UnitKind::Subject, vec![kill_fault()]),
-            planned_unit(CONTROL, UnitKind::Control(String::from("no-inbox")), vec![kill_fault()]),
-            planned_unit(BASELINE, UnitKind::Baseline, Vec::new()),
+            planned_unit(SUBJECT, UnitRole::Subject, vec![kill_fault()]),
+            planned_unit(CONTROL, UnitRole::Control(String::from("no-inbox")), vec![kill_fault()]),
+            planned_unit(BASELINE, UnitRole::Baseline, Vec::new()),
         ],
     }
 }
@@ -187,11 +187,13 @@ fn planned_cell() -> Cell {
             fails_on: EventSet::Affected,
         }],
         baseline: BASELINE.to_owned(),
+        reference_kind: None,
         unsupported: None,
         only_control: false,
         known: Vec::new(),
         expectations: Vec::new(),
         crash_point: None,
+        trial: Trial::New,
         compares_findings: false,
     }
 }
@@ -224,11 +226,11 @@ pub fn effects_check(of: EventSet, count: Bound) -> CheckSpec {
     CheckSpec::Effects(ackproof::internals::EffectsSpec { of, count, after: None })
 }
 
-fn planned_unit(id: &str, kind: UnitKind, faults: Vec<FaultSpec>) -> Unit {
+fn planned_unit(id: &str, role: UnitRole, faults: Vec<FaultSpec>) -> Unit {
     let pin = |subject, version: &str| Pin { subject, version: version.to_owned() };
     Unit {
         id: id.to_owned(),
-        kind,
+        role,
         broker: BrokerKind::Kafka,
         server: ServerKey::new(ServerKind::Kafka, "4.3.1"),
         database: ServerKey::new(ServerKind::Postgres, "17"),

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ackproof::Outcome;
 use ackproof::internals::{
     AfterFrame, CrashPoint, Event, FaultSpec, FrameAction, FramePosition, FrameSelector, FrameSide,
-    FrameSpec, Harm, ServerKind, SweepMode, UnitKind, plan_crash_points, plan_recording,
+    FrameSpec, Harm, ServerKind, SweepMode, UnitRole, plan_crash_points, plan_recording,
     recorded_round_trips,
 };
 
@@ -92,9 +92,9 @@ fn each_side_of_each_frame_becomes_a_cell() {
     let [recorder, control] = first_stage.units.as_slice() else {
         panic!("{:#?}", first_stage.units)
     };
-    assert_eq!((recorder.kind.clone(), recorder.faults.len()), (UnitKind::Baseline, 0));
+    assert_eq!((recorder.role.clone(), recorder.faults.len()), (UnitRole::Baseline, 0));
     assert_eq!(recorder.records.as_deref(), Some("consumer"));
-    assert!(matches!(control.kind, UnitKind::Control(_)));
+    assert!(matches!(control.role, UnitRole::Control(_)));
 
     let trips = recorded_round_trips(&recorded_traffic().build(), &event_id(1));
     let sweep = plan_crash_points(&plan, &first_stage, &target, &trips, SweepMode::Kill);

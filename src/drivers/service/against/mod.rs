@@ -192,6 +192,7 @@ impl ServiceTest {
             }
         } else if let Some(old_spec) = old_subject.state_check() {
             cell.baseline.clone_from(&old_cell.baseline);
+            cell.reference_kind = old_cell.reference_kind;
             cell.controls.clone_from(&old_cell.controls);
             subject.update_state_check(|spec| {
                 spec.references.clone_from(&old_spec.references);

@@ -32,7 +32,7 @@ pub(in crate::drivers::service) enum Step {
 }
 
 fn is_new(cell: &Cell) -> bool {
-    cell.trial() == Trial::New
+    cell.trial == Trial::New
 }
 
 /// A plan of the new version lacks the cells of the old one.
@@ -190,7 +190,7 @@ impl Exploration {
     ) -> Result<Plan, PlanError> {
         let mut plan = finished.plan.clone();
         let alone = |cell: &Cell| finished.plan.with_cells(|other| other.id == cell.id);
-        let old_trials = finished.judge(|cell| cell.trial() == Trial::Old);
+        let old_trials = finished.judge(|cell| cell.trial == Trial::Old);
         let judged = old_trials.iter().map(|(cell, report)| (cell, report));
         let comparer = Comparer::new(finished.evidence(), judged);
         for (old_cell, old_report) in &old_trials {

@@ -21,8 +21,8 @@ pub(in crate::drivers) enum Repeat {
 
 /// Lets the first unit of each fault-free pair end as soon as it shows other names.
 pub(in crate::drivers) fn mark_first_runs(plan: &mut Plan) {
-    for unit in plan.units.iter_mut().filter(|unit| unit.is_reference()) {
-        unit.update_state_check(|spec| spec.is_discovery = spec.references.is_empty());
+    for unit in plan.units.iter_mut().filter(|unit| unit.role.is_first_of_pair()) {
+        unit.update_state_check(|spec| spec.is_discovery = true);
     }
 }
 

@@ -110,7 +110,7 @@ impl<'a> Services<'a> {
     }
 
     pub(super) fn is_first_reference(self) -> bool {
-        self.unit.state_check().is_some_and(|spec| spec.references.is_empty())
+        self.unit.role.is_first_of_pair()
     }
 
     /// The unit's `--timeout`, before any extension.

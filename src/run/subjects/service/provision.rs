@@ -32,7 +32,7 @@ pub(in crate::run) fn assign_id_scope(unit: &mut Unit, run: &str, index: usize) 
     let run_seed = u32::from_str_radix(&hash[..7], 16).unwrap_or(0);
     let role = if !unit.is_reference() {
         ScopeRole::Other
-    } else if workload::is_second_reference(unit) {
+    } else if unit.role.is_repetition() {
         ScopeRole::Repetition
     } else {
         ScopeRole::FaultFree

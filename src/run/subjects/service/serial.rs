@@ -23,6 +23,7 @@ use crate::evidence::event::footprint::{Footprint, TableFootprint};
 use crate::evidence::event::table::{Table, TableKind, events_in};
 use crate::names::Role;
 use crate::names::event_id::event_id;
+use crate::plan::{PairMember, UnitRole};
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;
 use crate::run::{feed, workload};
@@ -155,7 +156,7 @@ impl<'a> SerialRun<'a> {
             spec,
             pacer,
             tables: judged_tables(context, spec).await?,
-            reads_rows: spec.references.is_empty() && spec.unsent.is_empty(),
+            reads_rows: context.unit.role == UnitRole::Serial(PairMember::First),
             has_written: false,
             unwritten: BTreeMap::new(),
             first_unwritten: None,

@@ -84,9 +84,7 @@ async fn wait_until_listening(
         }
         let limit = if others.is_empty() { patience(context) } else { patience(context) / 3 };
         // Later units have seen that it listens in the end.
-        let is_first_run =
-            context.unit.state_check().is_some_and(|check| check.references.is_empty());
-        if is_first_run && since.rested(context) > limit
+        if context.unit.role.is_first_of_pair() && since.rested(context) > limit
             || since.unstarved(context) > patience(context) * BUSY_FACTOR
         {
             let worker = route.worker.to_owned();

@@ -17,7 +17,7 @@ use crate::evidence::event::Event;
 use crate::evidence::event::request::SentRequest;
 use crate::names::event_id::event_id;
 use crate::names::interaction::Dependency;
-use crate::plan::{Unit, UnitKind};
+use crate::plan::{Unit, UnitRole};
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::{network, requests};
 use crate::run::waiting::is_met_by;
@@ -115,7 +115,7 @@ async fn serve_producer(context: &UnitContext, name: &str) -> Result<(), ApiErro
 
 /// A fault-free run must have every request succeed, so it sends them one at a time.
 fn is_concurrent(unit: &Unit) -> bool {
-    unit.workload.uses(PublishAttribute::Concurrent) && unit.kind == UnitKind::Subject
+    unit.workload.uses(PublishAttribute::Concurrent) && unit.role == UnitRole::Subject
 }
 
 /// The requests of one key stay in order.
@@ -138,8 +138,8 @@ async fn send_event(
     let payload = STANDARD.decode(&item.payload).unwrap_or_default();
     let request = template::for_event(context, route, ordinal, payload)?;
     // Without an earlier request, one that depends on it is rightly rejected.
-    let must_succeed = context.unit.is_reference()
-        && context.unit.state_check().is_some_and(|check| check.unsent.is_empty());
+    let must_succeed =
+        context.unit.is_reference() && !matches!(context.unit.role, UnitRole::WithoutRequests(_));
     let attempts = if route.program.retry_requests && !must_succeed { MAX_ATTEMPTS } else { 1 };
     let mut response = attempt(context, route, ordinal, turn, &request).await?;
     for _ in 1..attempts {

@@ -20,7 +20,7 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::decision::{Finish, GiveUp, Work};
 use crate::names::Cause;
-use crate::plan::UnitKind;
+use crate::plan::UnitRole;
 use crate::run::activity::{self, Stopwatch};
 use crate::run::context::{UnitContext, abort};
 use crate::run::subjects::service::api::{attribution, sender};
@@ -424,9 +424,9 @@ impl<'a> Finishing<'a> {
             Review::Different | Review::Duplicated(_) => None,
         };
         // A control loses on purpose, and a burst has its own wait for a timer.
-        let loss = match context.unit.kind {
-            UnitKind::Subject => self.learned_spec.suspected_loss(&rows.tables, expected),
-            UnitKind::Control(_) | UnitKind::Baseline => None,
+        let loss = match context.unit.role {
+            UnitRole::Subject => self.learned_spec.suspected_loss(&rows.tables, expected),
+            _ => None,
         };
         Ok(Outlook { pause, loss })
     }

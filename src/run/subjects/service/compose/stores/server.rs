@@ -99,10 +99,7 @@ impl ProxiedServer {
     }
 
     async fn start_recording(&self, store: &dyn Store) -> Result<(), EnvError> {
-        let is_second_fault_free_run = self.context.upgrade().is_some_and(|context| {
-            context.unit.state_check().is_some_and(|check| check.references.len() == 1)
-        });
-        if is_second_fault_free_run {
+        if self.context.upgrade().is_some_and(|context| context.unit.role.is_repetition()) {
             store.advance_sequences().await?;
         }
         store.start_recording().await
