@@ -166,6 +166,7 @@ pub struct RunReport {
     pub crash_map: Option<CrashMap>,
 }
 
+/// The facts of the whole run. `report.json` has them as `run`, in this order.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RunInfo {
@@ -173,8 +174,8 @@ pub struct RunInfo {
     pub started: String,
     pub ackproof: String,
     pub command: Vec<String>,
-    pub seed: u64,
     pub profile: String,
+    pub seed: u64,
     pub(crate) host: Host,
     pub duration_ms: u64,
     pub cancelled: bool,

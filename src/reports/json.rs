@@ -1,5 +1,5 @@
-//! Defines and renders `report.json`. The format has its own types, so that an internal rename
-//! cannot change it. Changing a field requires a new format version.
+//! Defines and renders `report.json`. Where its keys differ from the verdict's, the format has its
+//! own types. Changing a field of any of them requires a new format version.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -12,14 +12,12 @@ use super::service::result::ServiceResult;
 use super::text::needs_escape;
 use crate::checks::{Finding, FindingResult};
 use crate::names::{BrokerKind, Cause, EvidenceSource, Level, Outcome, ServerKind};
-use crate::plan::ExcludedCells;
 use crate::suite::control_spec::Defect;
 use crate::suite::manifest::MissingCapability;
 use crate::verdict::crash_map::CrashMap;
 use crate::verdict::{
     CellReport, ControlReport, Counts, Durations, EventAnomalies, ExpectationReport, FaultReport,
-    HistoryRef, Host, KnownReport, REPORT_VERSION, RateReport, RunReport, ServerRun, Summary,
-    WorkerRun,
+    HistoryRef, KnownReport, REPORT_VERSION, RateReport, RunInfo, RunReport, ServerRun, Summary,
 };
 
 /// The content of `report.json`.
@@ -27,7 +25,7 @@ use crate::verdict::{
 #[serde(deny_unknown_fields)]
 pub struct Document {
     pub version: u32,
-    pub run: RunPart,
+    pub run: RunInfo,
     pub cells: Vec<CellPart>,
     pub summary: Summary,
     /// The result at each crash point. Only a sweep has it.
@@ -36,38 +34,6 @@ pub struct Document {
     /// A [`ServiceResult`]. It is only ever compared, so that of any revision can be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service: Option<Value>,
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct RunPart {
-    pub id: String,
-    pub started: String,
-    pub ackproof: String,
-    pub command: Vec<String>,
-    pub profile: String,
-    pub seed: u64,
-    pub(crate) host: Host,
-    pub duration_ms: u64,
-    pub cancelled: bool,
-    /// The cell whose failure stopped the run, with `--fail-fast`.
-    pub stopped_after: Option<String>,
-    pub strict: bool,
-    /// The skipped cells, if the run covered only a part of its profile.
-    pub(crate) left_out: Vec<LeftOutPart>,
-    pub suite_hash: String,
-    pub root_hash: String,
-    pub servers: Vec<ServerRun>,
-    #[serde(default)]
-    pub workers: Vec<WorkerRun>,
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct LeftOutPart {
-    /// The value of `--without`, or the missing shard.
-    pub word: String,
-    pub cells: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -204,33 +170,12 @@ pub fn document(report: &RunReport, service: Option<&ServiceResult>) -> Document
     let run = &report.run;
     Document {
         version: REPORT_VERSION,
-        run: RunPart {
-            id: run.id.clone(),
-            started: run.started.clone(),
-            ackproof: run.ackproof.clone(),
-            command: run.command.clone(),
-            profile: run.profile.clone(),
-            seed: run.seed,
-            host: run.host.clone(),
-            duration_ms: run.duration_ms,
-            cancelled: run.cancelled,
-            stopped_after: run.stopped_after.clone(),
-            strict: run.strict,
-            left_out: run.left_out.iter().map(left_out_part).collect(),
-            suite_hash: run.suite_hash.clone(),
-            root_hash: run.root_hash.clone(),
-            servers: run.servers.clone(),
-            workers: run.workers.clone(),
-        },
+        run: run.clone(),
         cells: report.cells.iter().map(|cell| cell_part(cell, &run.servers)).collect(),
         summary: report.summary.clone(),
         crash_map: report.crash_map.clone(),
         service: service.map(|result| json!(result)),
     }
-}
-
-fn left_out_part(entry: &ExcludedCells) -> LeftOutPart {
-    LeftOutPart { word: entry.word.clone(), cells: entry.cells.clone() }
 }
 
 fn cell_part(cell: &CellReport, servers: &[ServerRun]) -> CellPart {
