@@ -5,6 +5,7 @@ pub(crate) mod batch;
 mod command;
 mod exchanges;
 mod failure;
+mod field;
 mod names;
 mod operations;
 pub(crate) mod protobuf;
@@ -74,13 +75,14 @@ impl Dissector for PulsarDissector {
         let id = varint_field(&body, id_field);
         let events = match command_type {
             SEND => {
-                let producer = varint_field(&body, 1)?;
+                let producer = varint_field(&body, field::send::PRODUCER_ID)?;
                 let events = message_events(rest, index.generated_ids()).unwrap_or_default();
                 insert_bounded(&mut self.pending_sends, (producer, id?), events.clone());
                 events
             }
             SEND_RECEIPT | SEND_ERROR => {
-                let producer = varint_field(&body, 1)?;
+                // An error has the producer id in the same field.
+                let producer = varint_field(&body, field::send_receipt::PRODUCER_ID)?;
                 self.pending_sends.remove(&(producer, id?)).unwrap_or_default()
             }
             MESSAGE => self.deliver(&body, rest, index)?,
@@ -93,8 +95,9 @@ impl Dissector for PulsarDissector {
             }
             ACK_RESPONSE => self.pending_acks.remove(&id?).unwrap_or_default(),
             REDELIVER => {
-                let ids =
-                    bytes_fields(&body, 2).map(parse_message_id).collect::<Option<Vec<_>>>()?;
+                let ids = bytes_fields(&body, field::redeliver::MESSAGE_IDS)
+                    .map(parse_message_id)
+                    .collect::<Option<Vec<_>>>()?;
                 ids.into_iter().flat_map(|(entry, _)| index.entry_events(entry).to_vec()).collect()
             }
             _ => Vec::new(),
@@ -119,20 +122,31 @@ impl Dissector for PulsarDissector {
 
     fn success_response(&self, request: &[u8]) -> Option<Vec<u8>> {
         let (command_type, body, _) = parse_command(request)?;
-        let echo = |field| varint_field(&body, field).map(Value::Number);
+        let echo = |number| varint_field(&body, number).map(Value::Number);
         match command_type {
             SEND => {
                 let message_id = protobuf::encode_fields(&[
-                    (1, Value::Number(FAKE_LEDGER)),
-                    (2, Value::Number(0)),
+                    (field::message_id::LEDGER_ID, Value::Number(FAKE_LEDGER)),
+                    (field::message_id::ENTRY_ID, Value::Number(0)),
                 ]);
-                let receipt = [(1, echo(1)?), (2, echo(2)?), (3, Value::Bytes(&message_id))];
+                let receipt = [
+                    (field::send_receipt::PRODUCER_ID, echo(field::send::PRODUCER_ID)?),
+                    (field::send_receipt::SEQUENCE_ID, echo(field::send::SEQUENCE_ID)?),
+                    (field::send_receipt::MESSAGE_ID, Value::Bytes(&message_id)),
+                ];
                 Some(encode_command(SEND_RECEIPT, &receipt))
             }
-            SUBSCRIBE => Some(encode_command(SUCCESS, &[(1, echo(5)?)])),
-            ACK => match echo(8) {
+            SUBSCRIBE => {
+                let request_id = echo(field::subscribe::REQUEST_ID)?;
+                Some(encode_command(SUCCESS, &[(field::success::REQUEST_ID, request_id)]))
+            }
+            ACK => match echo(field::ack::REQUEST_ID) {
                 Some(request_id) => {
-                    Some(encode_command(ACK_RESPONSE, &[(1, echo(1)?), (6, request_id)]))
+                    let response = [
+                        (field::ack_response::CONSUMER_ID, echo(field::ack::CONSUMER_ID)?),
+                        (field::ack_response::REQUEST_ID, request_id),
+                    ];
+                    Some(encode_command(ACK_RESPONSE, &response))
                 }
                 None => Some(Vec::new()),
             },
@@ -150,27 +164,28 @@ impl PulsarDissector {
         index: &mut EventIndex,
     ) -> Option<Vec<String>> {
         let mut events = message_events(rest, index.generated_ids()).unwrap_or_default();
-        let (entry, _) = parse_message_id(bytes_fields(body, 2).last()?)?;
+        let (entry, _) = parse_message_id(bytes_fields(body, field::message::MESSAGE_ID).last()?)?;
         index.insert_entry(entry, events.clone());
         // A redelivered batch marks the messages that are still unacknowledged.
-        let ack_set = parse_ack_set(body, 4);
+        let ack_set = parse_ack_set(body, field::message::ACK_SET);
         if !ack_set.is_empty() {
             take_acknowledged(&mut events, &ack_set);
         }
-        let consumer = varint_field(body, 1)?;
+        let consumer = varint_field(body, field::message::CONSUMER_ID)?;
         insert_bounded(&mut self.unacknowledged, (consumer, entry), events.clone());
         Some(events)
     }
 
     /// The events that an individual or cumulative `Ack` covers.
     fn acknowledge(&mut self, body: &[Field<'_>], index: &EventIndex) -> Option<Vec<String>> {
-        let message_ids =
-            bytes_fields(body, 3).map(parse_message_id).collect::<Option<Vec<_>>>()?;
-        let consumer = varint_field(body, 1)?;
+        let message_ids = bytes_fields(body, field::ack::MESSAGE_ID)
+            .map(parse_message_id)
+            .collect::<Option<Vec<_>>>()?;
+        let consumer = varint_field(body, field::ack::CONSUMER_ID)?;
         let mut events = Vec::new();
         for (entry, ack_set) in message_ids {
             let key = (consumer, entry);
-            if varint_field(body, 2)? == CUMULATIVE_ACK {
+            if varint_field(body, field::ack::ACK_TYPE)? == CUMULATIVE_ACK {
                 let earlier = self.unacknowledged.extract_if((consumer, (0, 0))..key, |_, _| true);
                 events.extend(earlier.flat_map(|(_, events)| events));
             }
@@ -196,7 +211,7 @@ fn parse_base_command(frame: &[u8]) -> Option<(u64, Vec<Field<'_>>, &[u8])> {
     let mut rest = frame.get(4..)?;
     let length = take_length(&mut rest)?;
     let base = decode_fields(take(&mut rest, length)?)?;
-    Some((varint_field(&base, 1)?, base, rest))
+    Some((varint_field(&base, field::base::TYPE)?, base, rest))
 }
 
 /// The type and fields of the command inside the `BaseCommand`, and the bytes that follow it.
@@ -209,14 +224,14 @@ pub(crate) fn parse_command(frame: &[u8]) -> Option<(u64, Vec<Field<'_>>, &[u8])
 
 pub(crate) fn is_cumulative_ack(frame: &[u8]) -> bool {
     let Some((ACK, body, _)) = parse_command(frame) else { return false };
-    varint_field(&body, 2) == Some(CUMULATIVE_ACK)
+    varint_field(&body, field::ack::ACK_TYPE) == Some(CUMULATIVE_ACK)
 }
 
 /// Encodes a frame with a command and no payload.
 pub(crate) fn encode_command(command_type: u64, fields: &[Field<'_>]) -> Vec<u8> {
     let body = protobuf::encode_fields(fields);
     let base = protobuf::encode_fields(&[
-        (1, Value::Number(command_type)),
+        (field::base::TYPE, Value::Number(command_type)),
         (command_type, Value::Bytes(&body)),
     ]);
     let length = base.len() as u32;
@@ -224,15 +239,16 @@ pub(crate) fn encode_command(command_type: u64, fields: &[Field<'_>]) -> Vec<u8>
 }
 
 fn named_resources(command_type: u64, body: &[Field<'_>]) -> Vec<Resource> {
-    let names = |field| bytes_fields(body, field).map(lossy_string);
+    let names = |number| bytes_fields(body, number).map(lossy_string);
     match command_type {
         SUBSCRIBE => {
             // A reader's subscription is not durable, and has a generated name.
-            let is_durable = varint_field(body, 8) != Some(0);
-            let subscription = names(2).filter(|_| is_durable).map(Resource::Group);
-            names(1).map(Resource::Topic).chain(subscription).collect()
+            let is_durable = varint_field(body, field::subscribe::DURABLE) != Some(0);
+            let subscription =
+                names(field::subscribe::SUBSCRIPTION).filter(|_| is_durable).map(Resource::Group);
+            names(field::subscribe::TOPIC).map(Resource::Topic).chain(subscription).collect()
         }
-        TOPIC_METADATA => names(1).map(Resource::Topic).collect(),
+        TOPIC_METADATA => names(field::topic_metadata::TOPIC).map(Resource::Topic).collect(),
         _ => Vec::new(),
     }
 }
@@ -249,8 +265,9 @@ pub(crate) fn ordered_subscription(request: &[u8]) -> Option<OrderedSubscription
     const EXCLUSIVE: u64 = 0;
     const SHARED: u64 = 1;
     let (SUBSCRIBE, body, _) = parse_command(request)? else { return None };
-    let name = bytes_fields(&body, 2).last().map(lossy_string)?;
-    let subscription_type = varint_field(&body, 3).filter(|number| *number != SHARED)?;
+    let name = bytes_fields(&body, field::subscribe::SUBSCRIPTION).last().map(lossy_string)?;
+    let subscription_type = varint_field(&body, field::subscribe::SUBSCRIPTION_TYPE)
+        .filter(|number| *number != SHARED)?;
     Some(OrderedSubscription { name, is_exclusive: subscription_type == EXCLUSIVE })
 }
 
@@ -264,7 +281,9 @@ fn insert_bounded<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: V) {
 /// The entry and the `ack_set` of a `MessageIdData`.
 fn parse_message_id(bytes: &[u8]) -> Option<(EntryId, Vec<u64>)> {
     let id = decode_fields(bytes)?;
-    Some(((varint_field(&id, 1)?, varint_field(&id, 2)?), parse_ack_set(&id, 5)))
+    let ledger = varint_field(&id, field::message_id::LEDGER_ID)?;
+    let entry = varint_field(&id, field::message_id::ENTRY_ID)?;
+    Some(((ledger, entry), parse_ack_set(&id, field::message_id::ACK_SET)))
 }
 
 /// An `ack_set`, packed or not. A set bit marks a message of the batch as unacknowledged.

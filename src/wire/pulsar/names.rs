@@ -1,33 +1,34 @@
 //! Reads how a command uses topics and subscriptions.
 
-use super::Field;
 use super::command::{LOOKUP, PRODUCER, SUBSCRIBE, TOPIC_METADATA, TOPICS_OF_NAMESPACE};
+use super::field::subscribe::{DURABLE, SUBSCRIPTION, TOPIC};
+use super::field::topics_of_namespace::{NAMESPACE, TOPICS_PATTERN};
 use super::protobuf::{bytes_fields, varint_field};
+use super::{Field, field};
 use crate::wire::name_use::NameUse;
 use crate::wire::primitives::lossy_string;
 
-const DURABLE: u64 = 8;
-const METADATA_AUTO_CREATION: u64 = 6;
-
 pub(super) fn of_command(command_type: u64, body: &[Field<'_>]) -> Option<Vec<NameUse>> {
-    let text = |field| bytes_fields(body, field).last().map(lossy_string);
+    let text = |number| bytes_fields(body, number).last().map(lossy_string);
     // Both flags default to true.
-    let is_set = |field| varint_field(body, field) != Some(0);
+    let is_set = |number| varint_field(body, number) != Some(0);
     Some(match command_type {
         TOPIC_METADATA => {
-            let allows_creation = is_set(METADATA_AUTO_CREATION);
-            vec![NameUse::Lookup { topic: text(1)?, allows_creation }]
+            let allows_creation = is_set(field::topic_metadata::AUTO_CREATION);
+            vec![NameUse::Lookup { topic: text(field::topic_metadata::TOPIC)?, allows_creation }]
         }
-        LOOKUP => vec![NameUse::Lookup { topic: text(1)?, allows_creation: true }],
-        PRODUCER => vec![NameUse::Producer { topic: text(1)? }],
+        LOOKUP => {
+            vec![NameUse::Lookup { topic: text(field::lookup::TOPIC)?, allows_creation: true }]
+        }
+        PRODUCER => vec![NameUse::Producer { topic: text(field::producer::TOPIC)? }],
         SUBSCRIBE if is_set(DURABLE) => vec![
-            NameUse::Read { topic: text(1)?, group: text(2) },
-            NameUse::Position { topic: text(1)?, group: text(2)? },
+            NameUse::Read { topic: text(TOPIC)?, group: text(SUBSCRIPTION) },
+            NameUse::Position { topic: text(TOPIC)?, group: text(SUBSCRIPTION)? },
         ],
-        SUBSCRIBE => vec![NameUse::Read { topic: text(1)?, group: None }],
-        TOPICS_OF_NAMESPACE => match text(4) {
-            Some(regex) => vec![NameUse::Pattern { namespace: text(2), regex }],
-            None => vec![NameUse::Listing { namespace: text(2) }],
+        SUBSCRIBE => vec![NameUse::Read { topic: text(TOPIC)?, group: None }],
+        TOPICS_OF_NAMESPACE => match text(TOPICS_PATTERN) {
+            Some(regex) => vec![NameUse::Pattern { namespace: text(NAMESPACE), regex }],
+            None => vec![NameUse::Listing { namespace: text(NAMESPACE) }],
         },
         _ => return None,
     })

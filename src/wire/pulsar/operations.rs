@@ -4,13 +4,10 @@ use std::collections::BTreeMap;
 
 use super::command::{ACK, ACK_RESPONSE, MESSAGE, PRODUCER, SEND, SEND_RECEIPT};
 use super::protobuf::{bytes_fields, varint_field};
-use super::{Field, insert_bounded};
+use super::{Field, field, insert_bounded};
 use crate::names::interaction::Operation;
 use crate::wire::operation::{FrameOperation, Side};
 use crate::wire::primitives::lossy_string;
-
-/// The field of `CommandAck` with which a client asks for a receipt.
-const ACK_REQUEST_ID: u64 = 8;
 
 #[derive(Debug, Default)]
 pub(super) struct Translator {
@@ -27,14 +24,16 @@ impl Translator {
     ) -> Option<FrameOperation> {
         let (operation, side) = match command_type {
             PRODUCER => {
-                let topic = lossy_string(bytes_fields(body, 1).last()?);
-                insert_bounded(&mut self.topics_by_producer, varint_field(body, 2)?, topic);
+                let topic = lossy_string(bytes_fields(body, field::producer::TOPIC).last()?);
+                let producer = varint_field(body, field::producer::PRODUCER_ID)?;
+                insert_bounded(&mut self.topics_by_producer, producer, topic);
                 return None;
             }
             MESSAGE => (Operation::Deliver, Side::OneWay),
             SEND => (Operation::Publish, Side::Request),
             SEND_RECEIPT => (Operation::Publish, Side::Response),
-            ACK if varint_field(body, ACK_REQUEST_ID).is_some() => {
+            // A client sends a request id to ask for a receipt.
+            ACK if varint_field(body, field::ack::REQUEST_ID).is_some() => {
                 (Operation::Acknowledge, Side::Request)
             }
             ACK => (Operation::Acknowledge, Side::OneWay),
@@ -43,7 +42,9 @@ impl Translator {
         };
         let mut translated = FrameOperation::new(operation, side, events);
         if operation == Operation::Publish {
-            translated.object.clone_from(self.topics_by_producer.get(&varint_field(body, 1)?)?);
+            // A receipt has the producer id in the same field.
+            let producer = varint_field(body, field::send::PRODUCER_ID)?;
+            translated.object.clone_from(self.topics_by_producer.get(&producer)?);
         }
         Some(translated)
     }
