@@ -10,12 +10,12 @@
 // Several test crates include this module, and each uses only a part of it.
 #![allow(dead_code)]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ackproof::internals::{
     AuditRow, CallOutcome, CallResult, Cursor, EntryId, Event, Exit, Failpoint, FailpointHit,
     FaultProbe, FaultStage, FaultStep, History, LogEntry, Operation, PlannedEvent, ProbeTiming,
-    Process, ReadKind, Record, Role, RowStatus, SettleStep, TopicCounts, TopicRole,
+    Process, ReadKind, Record, Role, RowStatus, Scope, SettleStep, TopicCounts, TopicRole,
 };
 
 /// The consumer group or subscription of every history that needs only one.
@@ -84,6 +84,20 @@ impl HistoryBuilder {
 
     pub fn build(&self) -> History {
         History::parse(&self.ndjson()).expect("a history")
+    }
+}
+
+/// A scenario with one destination and no redriver, which must end without a backlog.
+pub fn default_scope() -> Scope {
+    Scope {
+        destinations: BTreeSet::from([DESTINATION.to_owned()]),
+        redriver: None,
+        ack_timeout_ms: None,
+        drained: true,
+        faults: Vec::new(),
+        pins: Vec::new(),
+        path: None,
+        delivery_cap: 20,
     }
 }
 
@@ -166,6 +180,17 @@ pub fn failpoint_hit(worker: &str, point: Failpoint, ordinal: u32) -> Event {
 /// A worker reports a delivery.
 pub fn received(worker: &str, ordinal: u32) -> Event {
     failpoint_hit(worker, Failpoint::Received, ordinal)
+}
+
+/// A delivery from this position of the source topic.
+pub fn received_at(worker: &str, ordinal: u32, position: &str) -> Event {
+    let Event::ClaimAt(hit) = received(worker, ordinal) else { unreachable!() };
+    let position = Some(format!("orders/{position}").parse().expect("a position"));
+    Event::ClaimAt(FailpointHit { position, ..hit })
+}
+
+pub fn acked(worker: &str, ordinal: u32) -> Event {
+    call_result(worker, Operation::Ack, ordinal, CallOutcome::Ok, None)
 }
 
 pub fn started(worker: &str, role: Role) -> Event {

@@ -9,11 +9,19 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::golden_file::assert_golden;
-use crate::history_builder::HistoryBuilder;
+use crate::history_builder::{HistoryBuilder, confirmed, default_scope, effect, planned, poison};
 use ackproof::internals::{
-    CheckSpec, FindingResult, History, PhaseEndCondition, ResourcePresence, Role, Scenario, Scope,
+    CheckSpec, Event, FindingResult, History, PhaseEndCondition, ResourcePresence, Role, Scenario,
+    Scope,
 };
 use ackproof::{LoadedFiles, load};
+
+const CONSUMER: &str = "consumer/1";
+/// The next process of the same worker.
+const RESTARTED: &str = "consumer/2";
+// Two consumers that run concurrently.
+const FIRST: &str = "consumer-1/1";
+const SECOND: &str = "consumer-2/1";
 
 /// The histories of one upstream bug, with and without its fix.
 pub struct BugReplay {
@@ -43,6 +51,25 @@ fn scenarios_of_report<'a>(suites: &'a LoadedFiles, report: &str) -> Vec<&'a Sce
         .collect()
 }
 
+/// Plans events 1 to `count`. Those in `poisoned` are poison messages.
+fn workload(count: u32, poisoned: &[u32]) -> HistoryBuilder {
+    let plan = |n| if poisoned.contains(&n) { poison(n) } else { planned(n) };
+    HistoryBuilder::new().extend((1..=count).map(plan))
+}
+
+fn published_at(count: u32, poisoned: &[u32], position_of: fn(u32) -> String) -> HistoryBuilder {
+    workload(count, poisoned).extend((1..=count).map(|n| confirmed(n, &position_of(n))))
+}
+
+/// The final audit table: the worker and the event of each effect, in commit order.
+fn effects(rows: &[(&str, u32)]) -> Vec<Event> {
+    (1..).zip(rows).map(|(seq, (worker, n))| effect(seq, worker, *n)).collect()
+}
+
+fn borrowed(messages: &[(u32, String)]) -> Vec<(u32, &str)> {
+    messages.iter().map(|(n, position)| (*n, position.as_str())).collect()
+}
+
 /// The scope that the planner would give the scenario, for a client that supports all its needs.
 fn scope(scenario: &Scenario) -> Scope {
     let topology = &scenario.topology;
@@ -56,9 +83,8 @@ fn scope(scenario: &Scenario) -> Scope {
         ack_timeout_ms: Some(1000),
         drained: matches!(end, Some(PhaseEndCondition::Drained | PhaseEndCondition::Redriven)),
         faults: scenario.faults.iter().map(|fault| fault.value.clone()).collect(),
-        pins: Vec::new(),
-        path: None,
         delivery_cap: scenario.limits.deliveries,
+        ..default_scope()
     }
 }
 

@@ -3,12 +3,12 @@
 
 use std::fs;
 use std::os::unix::net::UnixListener;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Stdio;
 
 use tempfile::TempDir;
 
-use super::output_dirs::{NO_ENGINE, files_below, judged_run, without_engine, write_evidence};
+use super::output_dirs::{NO_ENGINE, contents, judged_run, without_engine, write_evidence};
 use super::report::{IMPLEMENTATION, core_fixture, report_conformance};
 use crate::binary::{CliOutput, ackproof_command, collect_output, run};
 use crate::run_fixture::RunFixture;
@@ -32,10 +32,6 @@ fn run_in(project: &Path, line: &str) -> CliOutput {
     let (mut command, out_dir) = ackproof_command(&line.split(' ').collect::<Vec<_>>());
     command.current_dir(project).envs([NO_ENGINE, ("ACKPROOF_WORKERS", "rust")]);
     collect_output(command.output().unwrap(), out_dir)
-}
-
-fn contents(dir: &Path) -> Vec<(Vec<u8>, PathBuf)> {
-    files_below(dir).into_iter().map(|path| (fs::read(&path).unwrap(), path)).collect()
 }
 
 #[track_caller]

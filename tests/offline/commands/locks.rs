@@ -1,21 +1,17 @@
 //! Tests that a command changes nothing in a directory that another command is using.
 
 use std::fs::{self, File};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use nix::fcntl::{Flock, FlockArg};
 
-use super::output_dirs::{files_below, judged_run, without_engine};
+use super::output_dirs::{contents, judged_run, without_engine};
 use crate::binary::CliOutput;
 use crate::run_fixture::RunFixture;
 
 fn run_in(dir: &Path, line: &str) -> CliOutput {
     let line = line.replace("DIR", dir.to_str().unwrap());
     without_engine(&line.split(' ').collect::<Vec<_>>())
-}
-
-fn contents(dir: &Path) -> Vec<(Vec<u8>, PathBuf)> {
-    files_below(dir).into_iter().map(|path| (fs::read(&path).unwrap(), path)).collect()
 }
 
 /// Runs a command while the test has the lock on `locked`, as a running command would.

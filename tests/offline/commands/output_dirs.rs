@@ -97,3 +97,8 @@ pub fn edit_plan(dir: &Path, edit: impl FnOnce(&mut Value)) {
 pub fn planned_unit_mut<'a>(plan: &'a mut Value, id: &Value) -> &'a mut Value {
     plan["units"].as_array_mut().unwrap().iter_mut().find(|unit| unit["id"] == *id).unwrap()
 }
+
+/// The bytes and the path of every file below `dir`.
+pub fn contents(dir: &Path) -> Vec<(Vec<u8>, PathBuf)> {
+    files_below(dir).into_iter().map(|path| (fs::read(&path).unwrap(), path)).collect()
+}

@@ -6,15 +6,8 @@ mod dlq;
 
 use ackproof::internals::{CallOutcome, Event, FailpointHit, Operation, ReadKind, TopicRole};
 
-use super::BugReplay;
+use super::{BugReplay, CONSUMER, FIRST, RESTARTED, SECOND, borrowed, effects, published_at};
 use crate::history_builder::*;
-
-const CONSUMER: &str = "consumer/1";
-/// The next process of the same worker.
-const RESTARTED: &str = "consumer/2";
-// Two consumers that run concurrently.
-const FIRST: &str = "consumer-1/1";
-const SECOND: &str = "consumer-2/1";
 
 pub fn replays() -> Vec<BugReplay> {
     dlq::replays().into_iter().chain(acks::replays()).collect()
@@ -28,13 +21,6 @@ fn default_position(ordinal: u32) -> String {
 /// All events are messages of one batched entry.
 fn batch_position(ordinal: u32) -> String {
     format!("7:0:{}", ordinal - 1)
-}
-
-/// Plans and publishes events 1 to `count`. Those in `poisoned` are poison messages.
-fn published_at(count: u32, poisoned: &[u32], position_of: fn(u32) -> String) -> HistoryBuilder {
-    let plan = |n| if poisoned.contains(&n) { poison(n) } else { planned(n) };
-    let history = HistoryBuilder::new().extend((1..=count).map(plan));
-    history.extend((1..=count).map(|n| confirmed(n, &position_of(n))))
 }
 
 fn published(count: u32, poisoned: &[u32]) -> HistoryBuilder {
@@ -55,10 +41,6 @@ fn delivered_in_batch(worker: &str, ordinal: u32) -> Event {
     delivered_at(worker, ordinal, &format!("orders/{}", batch_position(ordinal)))
 }
 
-fn acked(worker: &str, ordinal: u32) -> Event {
-    call_result(worker, Operation::Ack, ordinal, CallOutcome::Ok, None)
-}
-
 fn nacked(worker: &str, ordinal: u32) -> Event {
     call_result(worker, Operation::Nack, ordinal, CallOutcome::Ok, None)
 }
@@ -71,11 +53,6 @@ fn handled(worker: &str, ordinal: u32) -> [Event; 2] {
 /// A delivery and its nack.
 fn failed(worker: &str, ordinal: u32) -> [Event; 2] {
     [delivered(worker, ordinal), nacked(worker, ordinal)]
-}
-
-/// The final audit table: the worker and the event of each effect, in commit order.
-fn effects(rows: &[(&str, u32)]) -> Vec<Event> {
-    (1..).zip(rows).map(|(seq, (worker, n))| effect(seq, worker, *n)).collect()
 }
 
 /// The final read of the source topic, which finds events 1 to `count`.
@@ -111,8 +88,4 @@ fn dlq(ordinals: &[u32]) -> Vec<Event> {
     ));
     events.push(dlq_counts(ReadKind::Final, ordinals.len() as u64, &["redriver"]));
     events
-}
-
-fn borrowed(messages: &[(u32, String)]) -> Vec<(u32, &str)> {
-    messages.iter().map(|(n, position)| (*n, position.as_str())).collect()
 }

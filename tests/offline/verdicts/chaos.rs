@@ -4,7 +4,7 @@ use std::path::Path;
 
 use ackproof::internals::{
     CallOutcome, CheckSpec, ContainerState, Event, Exit, FaultSpec, FaultStage, FindingResult,
-    Scope, ServerKind, Style, render_console,
+    ServerKind, Style, render_console,
 };
 use ackproof::{Cause, Outcome};
 use serde_json::json;
@@ -214,16 +214,7 @@ fn refused_publish_violates_a_check_unless_chaos_can_explain_it() {
     for name in ["effects", "charges"] {
         let check = json!({name: {"of": "all", "count": {"exactly": 1}}});
         let check: CheckSpec = serde_json::from_value(check).unwrap();
-        let mut scope = Scope {
-            destinations: [DESTINATION.to_owned()].into(),
-            redriver: None,
-            ack_timeout_ms: None,
-            drained: true,
-            faults: Vec::new(),
-            pins: Vec::new(),
-            path: None,
-            delivery_cap: 20,
-        };
+        let mut scope = default_scope();
         assert_eq!(check.examine(&history, &scope).result, FindingResult::Violated);
         scope.faults = vec![schedule(Some(1), &["cut"])];
         // The history has no other event to examine.

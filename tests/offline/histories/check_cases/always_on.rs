@@ -6,7 +6,7 @@ use ackproof::internals::{
     ReadKind, Role, SettleStep, TopicRole,
 };
 
-use super::{CONSUMER, CaseGroup, DLQ, REDRIVER, RESTARTED, default_scope, two_on_kafka};
+use super::{CONSUMER, CaseGroup, DLQ, REDRIVER, RESTARTED, two_on_kafka};
 use crate::histories::AnyCheck;
 use crate::history_builder::*;
 

@@ -3,7 +3,7 @@
 
 use ackproof::internals::{CallOutcome, Event, EvidenceSource, PlannedEvent, Role};
 
-use super::{CONSUMER, CaseGroup, REDRIVER, RESTARTED, default_scope, is_settle_step};
+use super::{CONSUMER, CaseGroup, REDRIVER, RESTARTED, is_settle_step};
 use crate::history_builder::*;
 
 pub fn groups() -> Vec<CaseGroup> {

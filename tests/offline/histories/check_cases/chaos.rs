@@ -3,7 +3,7 @@
 use ackproof::internals::TopicRole::Source;
 use ackproof::internals::{Cursor, Event, Failpoint, ReadKind, Role};
 
-use super::{CONSUMER, CaseGroup, default_scope};
+use super::{CONSUMER, CaseGroup};
 use crate::history_builder::*;
 
 pub fn groups() -> Vec<CaseGroup> {

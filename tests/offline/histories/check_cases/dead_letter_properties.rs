@@ -9,7 +9,7 @@ use ackproof::internals::{
     Operation, ReadKind, Role, TopicRole,
 };
 
-use super::{CONSUMER, CaseGroup, DLQ, REDRIVER, RESTARTED, default_scope};
+use super::{CONSUMER, CaseGroup, DLQ, REDRIVER, RESTARTED};
 use crate::history_builder::*;
 
 pub fn groups() -> Vec<CaseGroup> {

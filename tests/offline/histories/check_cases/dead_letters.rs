@@ -6,8 +6,7 @@ use ackproof::internals::{
     ReadKind, Role, TopicRole,
 };
 
-use super::redelivery::received_at;
-use super::{CONSUMER, CaseGroup, DLQ, REDRIVER, RESTARTED, default_scope, is_end_of_read};
+use super::{CONSUMER, CaseGroup, DLQ, REDRIVER, RESTARTED, is_end_of_read};
 use crate::history_builder::*;
 
 pub fn groups() -> Vec<CaseGroup> {

@@ -8,7 +8,7 @@ use ackproof::internals::{
     CallOutcome, Cursor, Event, Operation, ReadKind, Scope, SharePartitionState, TopicRole,
 };
 
-use super::{CONSUMER, CaseGroup, DLQ, RESTARTED, default_scope, is_end_of_read, is_settle_step};
+use super::{CONSUMER, CaseGroup, DLQ, RESTARTED, is_end_of_read, is_settle_step};
 use crate::history_builder::*;
 
 const CONSERVED: &str = r#"{"conserved": {}}"#;

@@ -5,7 +5,7 @@ use ackproof::internals::{
     ProbeTiming, ReadKind, Role, SettleStep, SharePartitionState, TopicRole,
 };
 
-use super::{CONSUMER, CaseGroup, REDRIVER, RESTARTED, default_scope, two_on_kafka};
+use super::{CONSUMER, CaseGroup, REDRIVER, RESTARTED, two_on_kafka};
 use crate::history_builder::*;
 
 pub fn groups() -> Vec<CaseGroup> {

@@ -3,7 +3,7 @@
 
 use ackproof::internals::{CallOutcome, Event, EvidenceSource, Operation, ReadKind, TopicRole};
 
-use super::{CONSUMER, CaseGroup, DLQ, REDRIVER, default_scope, two_on_kafka};
+use super::{CONSUMER, CaseGroup, DLQ, REDRIVER, two_on_kafka};
 use crate::history_builder::*;
 
 pub fn groups() -> Vec<CaseGroup> {

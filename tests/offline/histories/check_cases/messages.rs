@@ -10,8 +10,7 @@ use ackproof::internals::{
 };
 
 use super::{
-    CONSUMER, CaseGroup, DLQ, REDRIVER, RESTARTED, default_scope, is_end_of_read, two_on_kafka,
-    two_on_pulsar,
+    CONSUMER, CaseGroup, DLQ, REDRIVER, RESTARTED, is_end_of_read, two_on_kafka, two_on_pulsar,
 };
 use crate::history_builder::*;
 

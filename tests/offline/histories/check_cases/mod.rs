@@ -20,8 +20,6 @@ pub mod summary;
 mod timing;
 mod upgrades;
 
-use std::collections::BTreeSet;
-
 use ackproof::internals::{CheckSpec, Event, EvidenceSource, FindingResult, Scope, TopicRole};
 pub use finding_texts::FINDING_TEXTS;
 
@@ -125,20 +123,6 @@ impl CaseGroup {
     pub fn evidence(mut self, source: EvidenceSource) -> Self {
         self.cases.last_mut().expect("a case").evidence_source = Some(source);
         self
-    }
-}
-
-/// A scenario with one destination and no redriver, which must end without a backlog.
-pub fn default_scope() -> Scope {
-    Scope {
-        destinations: BTreeSet::from([DESTINATION.to_owned()]),
-        redriver: None,
-        ack_timeout_ms: None,
-        drained: true,
-        faults: Vec::new(),
-        pins: Vec::new(),
-        path: None,
-        delivery_cap: 20,
     }
 }
 

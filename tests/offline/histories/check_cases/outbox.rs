@@ -6,7 +6,7 @@ use ackproof::internals::{
     CallOutcome, Event, EvidenceSource, LogEntry, Operation, RowStatus, Scope, TopicRole,
 };
 
-use super::{CONSUMER, CaseGroup, default_scope};
+use super::{CONSUMER, CaseGroup};
 use crate::history_builder::*;
 
 pub fn groups() -> Vec<CaseGroup> {

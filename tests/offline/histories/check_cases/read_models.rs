@@ -3,7 +3,7 @@
 
 use ackproof::internals::{Event, EvidenceSource, TopicRole};
 
-use super::{CONSUMER, CaseGroup, default_scope, is_settle_step};
+use super::{CONSUMER, CaseGroup, is_settle_step};
 use crate::history_builder::*;
 
 pub fn groups() -> Vec<CaseGroup> {

@@ -5,7 +5,7 @@ use ackproof::internals::{
     ProbeTiming, ReadKind, Role, TopicRole,
 };
 
-use super::{CONSUMER, CaseGroup, REDRIVER, RESTARTED, default_scope, two_on_pulsar};
+use super::{CONSUMER, CaseGroup, REDRIVER, RESTARTED, two_on_pulsar};
 use crate::history_builder::*;
 
 pub fn groups() -> Vec<CaseGroup> {
@@ -140,23 +140,12 @@ fn first_gap() -> CaseGroup {
         .indeterminate("handed-over-once", with_gaps(&[]).and(health(0)))
 }
 
-/// A delivery from this position of the source topic.
-pub(super) fn received_at(worker: &str, ordinal: u32, position: &str) -> Event {
-    let Event::ClaimAt(hit) = received(worker, ordinal) else { unreachable!() };
-    let position = Some(format!("orders/{position}").parse().expect("a position"));
-    Event::ClaimAt(FailpointHit { position, ..hit })
-}
-
 fn first_delivery() -> Event {
     received_at(CONSUMER, 1, "7:0")
 }
 
 fn redelivery() -> Event {
     received_at(RESTARTED, 1, "7:0")
-}
-
-fn acked(worker: &str, ordinal: u32) -> Event {
-    call_result(worker, Operation::Ack, ordinal, CallOutcome::Ok, None)
 }
 
 /// Attributes a worker's report to the `delivery`-th delivery in its process.

@@ -5,7 +5,7 @@ use ackproof::internals::{
     Event, EvidenceSource, Exit, Failpoint, FaultStage, ProbeTiming, ReadKind, Role, Scope,
 };
 
-use super::{CaseGroup, default_scope};
+use super::CaseGroup;
 use crate::history_builder::*;
 
 // Two consumers that run concurrently.

@@ -7,7 +7,7 @@ use ackproof::internals::{
     TopicRole, UpgradeOutcome, UpgradeSide,
 };
 
-use super::{CONSUMER, CaseGroup, DLQ, RESTARTED, default_scope};
+use super::{CONSUMER, CaseGroup, DLQ, RESTARTED};
 use crate::history_builder::*;
 
 const BOTH_MESSAGES: &[(u32, &str)] = &[(1, "0@0"), (2, "0@1")];

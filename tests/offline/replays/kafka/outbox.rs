@@ -28,7 +28,7 @@ fn b73() -> BugReplay {
         published_at(4, &[1, 2, 3], position_of)
             .extend(handled_at(CONSUMER, 1, "0@0"))
             .extend(handled_at(CONSUMER, 2, "1@0"))
-            .and(delivered_at(CONSUMER, 3, "2@0"))
+            .and(received_at(CONSUMER, 3, "2@0"))
             .extend(handled_at(CONSUMER, 4, "0@1"))
             .extend(effects(&[(CONSUMER, 4)]))
     };
