@@ -108,7 +108,7 @@ impl Injector for SkewSpec {}
 /// Only the subject knows the end of its work, so `run::subjects::service` injects this fault.
 impl Injector for crate::spec::republish::RepublishSpec {}
 
-/// It paces the workload, so `run::subjects::service` injects it too.
+/// A rolling restart paces the workload, so `run::subjects::service` injects it too.
 impl Injector for crate::spec::rolling_restart::RollingRestartSpec {}
 
 impl FaultSpec {

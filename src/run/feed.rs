@@ -71,7 +71,8 @@ impl WorkloadFeed {
         self.allow_group(ordinal, None);
     }
 
-    /// Also stops before the `next` event, for a workload that is not published in order.
+    /// Holds back the events after `highest`, and stops before the `next` event, for a workload
+    /// that is not published in order.
     pub(super) fn allow_group(&self, highest: u32, next: Option<u32>) {
         let mut state = self.state.lock();
         state.allowed_up_to = Some(highest);

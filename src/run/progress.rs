@@ -14,7 +14,7 @@ use parking_lot::{Mutex, MutexGuard};
 /// The result of a handler's arrival at a barrier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BarrierArrival {
-    /// It is the first handler to pause there.
+    /// The handler is the first to pause there.
     First,
     /// Other handlers are already paused there.
     Later,

@@ -21,7 +21,7 @@ use crate::wait::Deadline;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Status {
     Pending,
-    /// It has a head start, and holds its job slot and servers.
+    /// The unit has a head start, and holds its job slot and servers.
     Ahead,
     /// Its events are acknowledged, the service is plain so far, and only the settle time remains.
     Settling,

@@ -10,7 +10,7 @@ pub(super) struct StartSlots {
     queue: Mutex<()>,
 }
 
-/// It is free again when this is dropped.
+/// A slot for starting a process, which is free again when this is dropped.
 #[derive(Debug)]
 pub(super) struct StartSlot(watch::Sender<usize>);
 

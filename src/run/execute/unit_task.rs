@@ -393,7 +393,8 @@ impl UnitTask<'_> {
         names
     }
 
-    /// Also creates the unit's schema and log folder, and starts its payment provider.
+    /// Builds the unit's context. Creates its schema and log folder, and starts its payment
+    /// provider.
     async fn create_context(
         &self,
         mut unit: Unit,

@@ -13,7 +13,7 @@ pub(super) struct Messages {
     in_transaction: Vec<Delivery>,
     /// Events that were sent, nacked or left by a consumer, and have not been delivered since.
     pub(super) awaited: BTreeSet<String>,
-    /// Those of them that have never been delivered.
+    /// The awaited events that have never been delivered.
     pub(super) undelivered: BTreeSet<String>,
     /// Messages that their consumer has given up, until they are redelivered.
     due_again: Vec<Delivery>,

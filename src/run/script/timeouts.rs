@@ -12,7 +12,8 @@ use crate::suite::vocabulary::RECORD_LOCK_SETTING;
 const HANG_TIMEOUT: Duration = Duration::from_secs(25);
 /// Clients check their timeouts only periodically, or after the current attempt.
 const TIMEOUT_MARGIN: Duration = Duration::from_secs(15);
-/// It allows for a reconnect or a rebalance.
+/// The time allowed without progress, before timers and backoff are added. It allows for a
+/// reconnect or a rebalance.
 const STALL_TIMEOUT: Duration = Duration::from_secs(8);
 /// The longest delay between two attempts in the Pulsar clients. Those of Kafka wait less.
 const MAX_BACKOFF: Duration = Duration::from_secs(60);

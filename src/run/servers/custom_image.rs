@@ -50,7 +50,7 @@ pub(super) fn adapt(
     Ok(spec)
 }
 
-/// Also changes the mentions of the ports and the data path in the server's settings.
+/// Switches to the image's ports and data path, including their mentions in the server's settings.
 fn move_ports_and_data(spec: &mut ServerSpec, image: &ServerImage) {
     let mut replacements = Vec::new();
     let image_ports = image.ports.unwrap_or_default();

@@ -14,7 +14,7 @@ use crate::run::ProgressSender;
 /// The servers that no run is using.
 #[derive(Clone)]
 pub(crate) struct KeptServers {
-    /// Those of a run lock that outlives all the runs.
+    /// The container labels of a run lock that outlives all the runs.
     labels: BTreeMap<String, String>,
     idle: Arc<Mutex<Vec<Arc<Server>>>>,
 }

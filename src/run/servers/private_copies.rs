@@ -108,7 +108,7 @@ impl ServerPool {
         (index + 1, guard)
     }
 
-    /// Also returns whether this call has started the boot.
+    /// The boot of a private copy, and whether this call has started the boot.
     fn boot_copy(
         &self,
         key: &ServerKey,

@@ -21,7 +21,7 @@ const RECORDED_REQUESTS: u32 = 20;
 pub(super) enum Stage {
     Armed,
     Active,
-    /// It holds and affects no more requests, but the proxy may still be at work on one.
+    /// The fault holds and affects no more requests, but the proxy may still be at work on one.
     Released,
 }
 

@@ -7,7 +7,8 @@ use crate::env::EnvError;
 use crate::evidence::event::Process;
 use crate::run::context::UnitContext;
 
-/// It is among the run's temporary files, so that it is also removed after a crash of the runner.
+/// The parent of the unit's directories. It is among the run's temporary files, so that it is also
+/// removed after a crash of the runner.
 fn of_unit(context: &UnitContext) -> PathBuf {
     context.spawner.temp_folder().join(format!("{}-state", context.tag))
 }

@@ -65,7 +65,8 @@ pub(super) fn start(
     });
 }
 
-/// Also when the unit is aborted, so that no connection keeps waiting for the step.
+/// Finishes the step, even when the unit is aborted, so that no connection keeps waiting for the
+/// step.
 impl Drop for ActiveStep {
     fn drop(&mut self) {
         self.release_frame();

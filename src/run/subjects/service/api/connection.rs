@@ -43,7 +43,8 @@ pub(super) fn port_of(context: &UnitContext, route: Route<'_>, process: &Process
     route.line.port.or_else(|| state_of(context).ports.get(process).copied()).unwrap_or_default()
 }
 
-/// It opens no connection, which a service could take for a request.
+/// The addresses on which a process listens. Finding them opens no connection, which a service
+/// could take for a request.
 pub(super) async fn listeners(context: &UnitContext, process: &Process) -> Vec<SocketAddr> {
     if let Some(anchor) = compose::anchor_of(context, process).await {
         let ports = anchor.reachable_ports(Transport::Tcp).into_iter();

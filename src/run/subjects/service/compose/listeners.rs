@@ -86,7 +86,7 @@ impl Listeners {
         }
     }
 
-    /// Also closes the connections through the proxies.
+    /// Stops the proxies, and closes the connections through them.
     pub(super) fn close(&self) {
         self.proxies.lock().clear();
     }

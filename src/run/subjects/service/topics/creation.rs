@@ -79,7 +79,7 @@ pub(super) fn resource_of(broker: BrokerKind, topic: &str) -> &str {
     }
 }
 
-/// Those that the scenario removes itself.
+/// The topics and namespaces that the scenario removes itself.
 fn declared_resources(context: &UnitContext) -> BTreeSet<String> {
     let UnitContext { unit, names, .. } = context;
     let settings = unit.programs().flat_map(ProgramSpec::topic_names);

@@ -93,7 +93,7 @@ impl Stores {
         self.listeners.lock().spawn(ports::serve(server, incoming, port, Origin::Host));
     }
 
-    /// Also closes the connections through the proxies.
+    /// Stops the proxies, and closes the connections through them.
     pub(super) async fn close(&self) {
         let mut listeners = std::mem::take(&mut *self.listeners.lock());
         listeners.shutdown().await;
