@@ -61,7 +61,7 @@ pub(super) fn keys(
 ) -> (String, String) {
     (
         launches::of(supervisor, unit_tag, process).program.clone(),
-        format!("{}/{}", unit_tag, process.worker),
+        format!("{unit_tag}/{}", process.worker),
     )
 }
 

@@ -25,7 +25,7 @@ fn all(supervisor: &SupervisorState) -> MutexGuard<'_, BTreeMap<String, Arc<Laun
 }
 
 fn tag_of(unit_tag: &str, process: &Process) -> String {
-    format!("{}/{process}", unit_tag)
+    format!("{unit_tag}/{process}")
 }
 
 pub(super) fn add(

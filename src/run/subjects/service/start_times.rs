@@ -19,13 +19,13 @@ struct Start {
 
 pub(super) fn note_spawn(unit_tag: &str, process: &Process, program: &ProgramSpec) {
     if !program.fast_start && fast_start::jar_command(program).is_ok() {
-        let tag = format!("{}/{process}", unit_tag);
+        let tag = format!("{unit_tag}/{process}");
         STARTS.lock().push(Start { tag, began: Instant::now(), subscribed: None });
     }
 }
 
 pub(super) fn note_started(unit_tag: &str, process: &Process) {
-    let tag = format!("{}/{process}", unit_tag);
+    let tag = format!("{unit_tag}/{process}");
     if let Some(start) = STARTS.lock().iter_mut().rfind(|start| start.tag == tag) {
         start.subscribed = Some(Instant::now());
     }
