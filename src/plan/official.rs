@@ -8,18 +8,11 @@ use super::fingerprint::ScenarioKey;
 use crate::names::identity::CellId;
 use crate::names::{BrokerKind, Level};
 
-/// The set of each report revision, oldest first. Never edit a released set: saved reports
-/// depend on it.
-const SETS: [&str; 8] = [
-    include_str!("official/revision-1.txt"),
-    include_str!("official/revision-2.txt"),
-    include_str!("official/revision-3.txt"),
-    include_str!("official/revision-4.txt"),
-    include_str!("official/revision-5.txt"),
-    include_str!("official/revision-6.txt"),
-    include_str!("official/revision-7.txt"),
-    include_str!("official/revision-8.txt"),
-];
+/// The lines of all sets, each after the report revisions whose set has it. Never edit the lines
+/// of a released revision: saved reports depend on them.
+const TABLE: &str = include_str!("official.txt");
+/// Starts the line with the hash of a set's suite files.
+const SUITE_HASH_PREFIX: &str = "suites ";
 /// Stands for every client library without `client_options` of its own.
 const ANY_LIBRARY: &str = "*";
 /// Stands for an empty list of features.
@@ -28,8 +21,9 @@ const NO_FEATURES: &str = "-";
 /// By `property/scenario@broker`, the optional features that the scenario needs.
 pub(crate) type ProfileScenarios = BTreeMap<&'static str, BTreeSet<&'static str>>;
 
-/// One set. Its file has a header, then lines of `name library level main_hash publishers_hash`
-/// and, for the conformance profiles, of `name profile feature,feature`.
+/// One set. Apart from its suite hash and contract, it has lines of
+/// `name library level main_hash publishers_hash` and, for the conformance profiles, of
+/// `name profile feature,feature`.
 #[derive(Debug, Clone)]
 pub(crate) struct OfficialSet {
     entries: BTreeMap<&'static str, Entry>,
@@ -44,28 +38,48 @@ struct Entry {
     by_library: BTreeMap<&'static str, [&'static str; 2]>,
 }
 
+/// Each line of the table, after its revisions.
+fn rows() -> impl Iterator<Item = (impl Iterator<Item = u32>, &'static str)> {
+    let columns = TABLE.lines().filter_map(|row| row.split_once(' '));
+    columns.map(|(revisions, line)| (revisions.split(',').flat_map(str::parse), line))
+}
+
+/// The suite hash of each revision.
+fn suite_hashes() -> BTreeMap<u32, &'static str> {
+    let mut hashes = BTreeMap::new();
+    for (revisions, line) in rows() {
+        if let Some(hash) = line.strip_prefix(SUITE_HASH_PREFIX) {
+            hashes.extend(revisions.map(|revision| (revision, hash)));
+        }
+    }
+    hashes
+}
+
 impl OfficialSet {
     /// The suite hash of the built-in suites.
     pub(crate) fn newest_hash() -> Option<&'static str> {
-        SETS.last()?.lines().find_map(|line| line.strip_prefix("suites "))
+        suite_hashes().into_values().next_back()
     }
 
-    /// The set that was generated from suite files with this hash.
+    /// The oldest set that was generated from suite files with this hash.
     pub(crate) fn with_hash(suite_hash: &str) -> Option<Self> {
-        let header = format!("suites {suite_hash}");
-        SETS.into_iter().find(|set| set.lines().any(|line| line == header)).map(Self::parse)
+        let (revision, _) = suite_hashes().into_iter().find(|(_, hash)| *hash == suite_hash)?;
+        Some(Self::of_revision(revision))
     }
 
     /// The set that a run is measured against: the one it used, or else that of its revision.
     pub(crate) fn for_run(suite_hash: &str, revision: u32) -> Self {
-        let index = (revision as usize).clamp(1, SETS.len()) - 1;
-        Self::with_hash(suite_hash).unwrap_or_else(|| Self::parse(SETS[index]))
+        let newest = suite_hashes().into_keys().next_back().unwrap_or(1);
+        Self::with_hash(suite_hash).unwrap_or_else(|| Self::of_revision(revision.clamp(1, newest)))
     }
 
-    fn parse(text: &'static str) -> Self {
+    fn of_revision(revision: u32) -> Self {
         let mut entries: BTreeMap<&'static str, Entry> = BTreeMap::new();
         let mut profiles: BTreeMap<&'static str, ProfileScenarios> = BTreeMap::new();
-        for line in text.lines() {
+        for (mut revisions, line) in rows() {
+            if !revisions.any(|listed| listed == revision) {
+                continue;
+            }
             let columns: Vec<&'static str> = line.split(' ').collect();
             if let [name, library, level, main_hash, publishers_hash] = columns[..] {
                 let entry = entries.entry(name).or_default();
@@ -115,9 +129,9 @@ impl OfficialSet {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
+    use std::collections::{BTreeMap, BTreeSet};
 
-    use super::{ANY_LIBRARY, NO_FEATURES, SETS};
+    use super::{ANY_LIBRARY, NO_FEATURES, SUITE_HASH_PREFIX, TABLE, rows};
     use crate::names::BrokerKind;
     use crate::plan::candidates::{LoadedScenario, controls, loaded_scenarios};
     use crate::plan::conformance::{ConformanceProfile, optional_features};
@@ -128,9 +142,10 @@ mod tests {
     use crate::suite::control_spec::ControlSpec;
     use crate::suite::effective_scenario::EffectiveScenario;
     use crate::suite::vocabulary::CONTRACT_VERSION;
+    use crate::verdict::REVISION;
 
     /// The sets up to this revision are released, so the test does not rewrite them.
-    const RELEASED_REVISION: usize = 7;
+    const RELEASED_REVISION: u32 = 7;
 
     fn unpinned_target(broker: BrokerKind, library: &str) -> UnitTarget {
         UnitTarget {
@@ -216,7 +231,6 @@ mod tests {
 
     #[test]
     fn the_newest_set_matches_the_shipped_suites() {
-        assert_eq!(SETS.len(), crate::verdict::REVISION as usize);
         let mut loaded = crate::suite::load(&["suites"]);
         for worker in ["go", "java", "node", "python", "rust"] {
             let path = format!("fixtures/workers/{worker}/worker.yaml");
@@ -236,19 +250,38 @@ mod tests {
             }
             all_lines.extend(profile_lines(scenario));
         }
-        all_lines.sort();
-        let hash = loaded.hash();
-        let body = all_lines.join("\n");
-        let text = format!("contract {CONTRACT_VERSION}\nsuites {hash}\n{body}\n");
-        let path = format!("src/plan/official/revision-{}.txt", SETS.len());
-        if SETS.len() == RELEASED_REVISION {
-            let advice = "increase `verdict::REVISION` and add its file to `SETS`";
-            assert!(SETS.last() == Some(&text.as_str()), "{path} is released: {advice}");
-        }
+        all_lines.push(format!("contract {CONTRACT_VERSION}"));
+        all_lines.push(format!("{SUITE_HASH_PREFIX}{}", loaded.hash()));
+        let table = table_with(REVISION, &all_lines);
+        let is_released = REVISION == RELEASED_REVISION;
+        assert!(!is_released || table == TABLE, "the set is released: raise `verdict::REVISION`");
+        let path = "src/plan/official.txt";
         if std::env::var_os("UPDATE_GOLDEN").is_some() {
-            std::fs::write(&path, &text).expect("a writable list");
+            std::fs::write(path, &table).expect("a writable list");
         }
-        let stored = std::fs::read_to_string(&path).expect("a readable list");
-        assert!(stored == text, "{path} is stale: run `UPDATE_GOLDEN=1 cargo test --lib official`");
+        let stored = std::fs::read_to_string(path).expect("a readable list");
+        assert!(
+            stored == table,
+            "{path} is stale: run `UPDATE_GOLDEN=1 cargo test --lib official`"
+        );
+    }
+
+    /// The table in which this revision has exactly these lines.
+    fn table_with(revision: u32, lines: &[String]) -> String {
+        let mut revisions_by_line: BTreeMap<&str, Vec<u32>> = BTreeMap::new();
+        for (revisions, line) in rows() {
+            for other in revisions.filter(|other| *other != revision) {
+                revisions_by_line.entry(line).or_default().push(other);
+            }
+        }
+        for line in lines {
+            revisions_by_line.entry(line).or_default().push(revision);
+        }
+        let mut table = String::new();
+        for (line, revisions) in revisions_by_line {
+            let column = Vec::from_iter(revisions.iter().map(u32::to_string)).join(",");
+            table += &format!("{column} {line}\n");
+        }
+        table
     }
 }
