@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{badge, diagram, plots};
 use crate::checks::{Finding, FindingResult, format_count, source_label};
@@ -22,7 +22,7 @@ const MAX_VISIBLE_FINDINGS: usize = 3;
 pub(super) const MAX_RECEIPTS: usize = 200;
 
 /// The section of a failed or inconclusive cell starts expanded.
-pub(super) fn full_section(index: usize, cell: &CellReport, diagnostics: &Diagnostics) -> Markup {
+pub(super) fn full_section(index: usize, cell: &CellReport, diagnostics: &Diagnostics) -> Html {
     let findings = wording::problem_findings(cell);
     let nearest = cell.notes.nearest_fault.as_ref();
     let service = diagnostics.services.get(&cell.id);
@@ -62,7 +62,7 @@ pub(super) fn full_section(index: usize, cell: &CellReport, diagnostics: &Diagno
 }
 
 /// The section of a cell for which the page has no room.
-pub(super) fn short_section(index: usize, cell: &CellReport) -> Markup {
+pub(super) fn short_section(index: usize, cell: &CellReport) -> Html {
     html! {
         details.cell {
             summary { (badge(cell.outcome, "")) h3 { (escape_line(&cell.id)) } }
@@ -75,7 +75,7 @@ pub(super) fn short_section(index: usize, cell: &CellReport) -> Markup {
 }
 
 /// The next step for an inconclusive cell, or the capability that an unsupported one lacks.
-fn inconclusive_notes(cell: &CellReport) -> Markup {
+fn inconclusive_notes(cell: &CellReport) -> Html {
     html! {
         @if let Some(step) = wording::next_step_for_cell(cell) { p { b { "Next: " } (step) } }
         @if let Some(missing) = &cell.unsupported {
@@ -88,7 +88,7 @@ fn inconclusive_notes(cell: &CellReport) -> Markup {
     }
 }
 
-fn nearest_fault(nearest: Option<&NearestFault>) -> Markup {
+fn nearest_fault(nearest: Option<&NearestFault>) -> Html {
     html! {
         @if let Some(nearest) = nearest {
             div.card {
@@ -99,7 +99,7 @@ fn nearest_fault(nearest: Option<&NearestFault>) -> Markup {
     }
 }
 
-fn finding_cards(index: usize, cell: &CellReport, findings: &[&Finding]) -> Markup {
+fn finding_cards(index: usize, cell: &CellReport, findings: &[&Finding]) -> Html {
     let (visible, collapsed) = findings.split_at(findings.len().min(MAX_VISIBLE_FINDINGS));
     html! {
         @for finding in visible { (finding_card(index, cell, finding)) }
@@ -112,7 +112,7 @@ fn finding_cards(index: usize, cell: &CellReport, findings: &[&Finding]) -> Mark
     }
 }
 
-fn finding_card(index: usize, cell: &CellReport, finding: &Finding) -> Markup {
+fn finding_card(index: usize, cell: &CellReport, finding: &Finding) -> Html {
     html! {
         div.card.open[finding.result != FindingResult::Violated] {
             h4 { (escape_line(&finding.check)) " " (wording::result_label(finding.result)) }
@@ -131,7 +131,7 @@ fn finding_card(index: usize, cell: &CellReport, finding: &Finding) -> Markup {
 }
 
 /// Event ids, each with a link to its first row in the timeline.
-fn event_links(index: usize, cell: &CellReport, events: &BTreeSet<String>) -> Markup {
+fn event_links(index: usize, cell: &CellReport, events: &BTreeSet<String>) -> Html {
     let more = events.len().saturating_sub(wording::MAX_NAMED_EVENTS);
     html! {
         @if events.is_empty() { "none" }
@@ -148,7 +148,7 @@ fn event_links(index: usize, cell: &CellReport, events: &BTreeSet<String>) -> Ma
     }
 }
 
-fn receipts(cell: &CellReport, nearest: Option<&NearestFault>) -> Markup {
+fn receipts(cell: &CellReport, nearest: Option<&NearestFault>) -> Html {
     let faults = long_runs::select_faults(&cell.faults, MAX_RECEIPTS);
     // After the nearest fault, the others are collapsed however few they are.
     let totals = match nearest {
@@ -175,7 +175,7 @@ fn receipts(cell: &CellReport, nearest: Option<&NearestFault>) -> Markup {
     }
 }
 
-pub(super) fn service_output(service: &Service) -> Markup {
+pub(super) fn service_output(service: &Service) -> Html {
     html! {
         @if !service.output.is_empty() {
             h4 { "Last log lines of the service" }
@@ -188,7 +188,7 @@ pub(super) fn service_output(service: &Service) -> Markup {
 }
 
 /// `20 published = 19 effect + 1 lost`, for each consumer group or subscription.
-fn final_states(cell: &CellReport) -> Markup {
+fn final_states(cell: &CellReport) -> Html {
     let term = |state: &str, count: SourcedCount| {
         html! {
             span class=(if state == "lost" { "part lost" } else { "part" }) {
@@ -214,7 +214,7 @@ fn final_states(cell: &CellReport) -> Markup {
 }
 
 /// The number of events that were delivered once, twice and so on.
-fn delivery_histogram(cell: &CellReport) -> Markup {
+fn delivery_histogram(cell: &CellReport) -> Html {
     const WIDTH: u64 = 160;
     let peak = cell.timeline.attempts.values().copied().max().unwrap_or(1).max(1);
     html! {
@@ -238,7 +238,7 @@ fn delivery_histogram(cell: &CellReport) -> Markup {
     }
 }
 
-fn passed_checks(cell: &CellReport) -> Markup {
+fn passed_checks(cell: &CellReport) -> Html {
     let passed: Vec<_> =
         deciding_findings(cell).filter(|finding| finding.result == FindingResult::Holds).collect();
     html! {
@@ -268,7 +268,7 @@ fn passed_checks(cell: &CellReport) -> Markup {
     }
 }
 
-fn controls(cell: &CellReport) -> Markup {
+fn controls(cell: &CellReport) -> Html {
     html! {
         @if !cell.controls.is_empty() {
             h4 { "Negative controls: " (wording::controls_caught(cell)) " caught" }
@@ -289,7 +289,7 @@ fn controls(cell: &CellReport) -> Markup {
     }
 }
 
-fn metrics(cell: &CellReport) -> Markup {
+fn metrics(cell: &CellReport) -> Html {
     let counts = wording::named_counts(&cell.counts);
     let label = |json_name: &str| json_name.replace("_ms", "").replace('_', " ");
     html! {
@@ -313,7 +313,7 @@ fn metrics(cell: &CellReport) -> Markup {
     }
 }
 
-pub(super) fn values_and_deviations(cell: &CellReport) -> Markup {
+pub(super) fn values_and_deviations(cell: &CellReport) -> Html {
     html! {
         @if let Some(values) = wording::variable_values(cell) { p { b { "Values: " } (values) } }
         @for issue in &cell.known {
@@ -325,7 +325,7 @@ pub(super) fn values_and_deviations(cell: &CellReport) -> Markup {
     }
 }
 
-fn accepting_entries(cell: &CellReport) -> Markup {
+fn accepting_entries(cell: &CellReport) -> Html {
     let lines = acceptance::document([&cell.notes]);
     html! {
         @if !lines.is_empty() {
@@ -335,7 +335,7 @@ fn accepting_entries(cell: &CellReport) -> Markup {
     }
 }
 
-fn versions(cell: &CellReport, service: Option<&Service>) -> Markup {
+fn versions(cell: &CellReport, service: Option<&Service>) -> Html {
     html! {
         p.soft {
             (wording::broker_version(cell)) " · "
@@ -351,7 +351,7 @@ fn versions(cell: &CellReport, service: Option<&Service>) -> Markup {
 }
 
 /// `name_of` gives the part of a log's path to show.
-pub(super) fn log_tails(tails: Option<&Vec<LogTail>>, name_of: fn(&str) -> &str) -> Markup {
+pub(super) fn log_tails(tails: Option<&Vec<LogTail>>, name_of: fn(&str) -> &str) -> Html {
     html! {
         @for tail in tails.into_iter().flatten() {
             details {
@@ -362,7 +362,7 @@ pub(super) fn log_tails(tails: Option<&Vec<LogTail>>, name_of: fn(&str) -> &str)
     }
 }
 
-fn evidence(cell: &CellReport) -> Markup {
+fn evidence(cell: &CellReport) -> Html {
     html! {
         h4 { "Reproduce" }
         pre.command tabindex="0" { (escape_line(&cell.reproduce)) }

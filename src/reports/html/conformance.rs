@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{STYLE, badge, document, problem_summary, start_time};
 use crate::checks::format_count;
@@ -67,7 +67,7 @@ impl ConformancePage<'_> {
         profile_results.iter().map(describe).collect()
     }
 
-    fn header(&self, product: &str) -> Markup {
+    fn header(&self, product: &str) -> Html {
         let Implementation { organization, url, contact, .. } = &self.file.results.implementation;
         let of_profiles = self.file.profile_results.values().flat_map(|result| &result.partial);
         let gaps: BTreeSet<&String> = of_profiles.chain(&self.file.results.run.partial).collect();
@@ -92,7 +92,7 @@ impl ConformancePage<'_> {
         }
     }
 
-    fn problems(&self, id: &str, title: &str, outcomes: &[Outcome]) -> Markup {
+    fn problems(&self, id: &str, title: &str, outcomes: &[Outcome]) -> Html {
         let all = self.report.cells.iter().enumerate();
         let cells = Vec::from_iter(all.filter(|(_, cell)| outcomes.contains(&cell.outcome)));
         html! {
@@ -118,7 +118,7 @@ impl ConformancePage<'_> {
         }
     }
 
-    fn features(&self) -> Markup {
+    fn features(&self) -> Html {
         let meaning = |name: &str| match name {
             DURABILITY => "Messages and acknowledgments survive a restart of the server.",
             "share_group_dlq" => "The broker writes a share group's rejected records to a DLQ.",
@@ -137,7 +137,7 @@ impl ConformancePage<'_> {
         table("features", "Features", &["Feature", "Meaning", "Result", "Scenarios"], &rows)
     }
 
-    fn clauses(&self) -> Markup {
+    fn clauses(&self) -> Html {
         let (named, others): (Vec<&(&str, &str)>, Vec<_>) =
             CLAUSES.iter().partition(|(clause, _)| self.assessment.clauses.contains_key(*clause));
         let headings = ["Clause", "Statement", "Result", "Scenarios"];
@@ -152,7 +152,7 @@ impl ConformancePage<'_> {
         }
     }
 
-    fn clause_rows(&self, clauses: &[&(&str, &str)]) -> Markup {
+    fn clause_rows(&self, clauses: &[&(&str, &str)]) -> Html {
         let untested = Grounds { standing: Standing::Untested, cells: Vec::new() };
         html! {
             @for &&(clause, statement) in clauses {
@@ -174,7 +174,7 @@ impl ConformancePage<'_> {
         }
     }
 
-    fn result_cells(&self, grounds: &Grounds) -> Markup {
+    fn result_cells(&self, grounds: &Grounds) -> Html {
         let colour = match grounds.standing {
             Standing::Passed => Outcome::Pass,
             Standing::Failed => Outcome::Fail,
@@ -194,7 +194,7 @@ impl ConformancePage<'_> {
         }
     }
 
-    fn configuration(&self) -> Markup {
+    fn configuration(&self) -> Html {
         let results = &self.file.results;
         let release = escape_short(&results.run.ackproof);
         let root_hash = escape_line(&results.evidence.root_hash);
@@ -242,7 +242,7 @@ fn describe_own_server(unit: &Unit) -> Option<String> {
 }
 
 /// Shows the parts between backticks as code.
-fn with_code(text: &str) -> Markup {
+fn with_code(text: &str) -> Html {
     html! {
         @for (index, part) in text.split('`').enumerate() {
             @if index % 2 == 1 { code { (part) } } @else { (part) }
@@ -254,7 +254,7 @@ fn timeline(cell_index: usize) -> String {
     format!("{HTML_FILE}#c{cell_index}")
 }
 
-fn table(id: &str, title: &str, headings: &[&str], rows: &Markup) -> Markup {
+fn table(id: &str, title: &str, headings: &[&str], rows: &Html) -> Html {
     html! {
         section aria-labelledby=(id) {
             h2 id=(id) { (title) }

@@ -1,7 +1,7 @@
 //! Draws a cell's timeline as an SVG sequence diagram, with a column for each participant and a
 //! row for each entry. Every row has a caption, so that a screen reader can read it as a list.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::checks::format_count;
 use crate::reports::text::{self, escape_line};
@@ -24,7 +24,7 @@ pub(super) fn first_row_of(timeline: &Timeline, event: &str) -> Option<usize> {
     timeline.entries.iter().position(|entry| entry.events.iter().any(|id| id == event))
 }
 
-pub(super) fn timeline(cell_index: usize, timeline: &Timeline) -> Markup {
+pub(super) fn timeline(cell_index: usize, timeline: &Timeline) -> Html {
     let subject = match timeline.shown_events.as_slice() {
         [] => String::from("the run"),
         [event] => escape_line(event),
@@ -46,7 +46,7 @@ pub(super) fn timeline(cell_index: usize, timeline: &Timeline) -> Markup {
     }
 }
 
-pub(super) fn broker_traffic(timeline: &Timeline) -> Markup {
+pub(super) fn broker_traffic(timeline: &Timeline) -> Html {
     html! {
         @if !timeline.frames.is_empty() {
             details {
@@ -63,7 +63,7 @@ fn draw(
     timeline: &Timeline,
     entries: &[TimelineEntry],
     row_id: impl Fn(usize) -> Option<String>,
-) -> Markup {
+) -> Html {
     // Both diagrams of a cell have the same time origin.
     let start_us = timeline.entries.first().map_or(0, |entry| entry.at_us);
     let captions: Vec<String> =
@@ -151,7 +151,7 @@ fn event_list(events: &[String], featured: &[String]) -> String {
 }
 
 /// An arrow between two participants, a dot for one, or a line across all of them.
-fn marker(entry: &TimelineEntry, columns: usize) -> Markup {
+fn marker(entry: &TimelineEntry, columns: usize) -> Html {
     let last_column_x = column_x(columns) - COLUMN_WIDTH;
     html! {
         @match (entry.from.map(column_x), entry.to.map(column_x)) {

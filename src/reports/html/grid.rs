@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{IndexedCell, badge};
 use crate::names::identity::ScenarioId;
@@ -26,7 +26,7 @@ fn column_of(cell: &CellReport, diagnostics: &Diagnostics) -> Column {
     (server, subject)
 }
 
-pub(super) fn render(report: &RunReport, diagnostics: &Diagnostics) -> Markup {
+pub(super) fn render(report: &RunReport, diagnostics: &Diagnostics) -> Html {
     let columns: BTreeSet<Column> =
         report.cells.iter().map(|cell| column_of(cell, diagnostics)).collect();
     let mut column_counts: BTreeMap<&str, usize> = BTreeMap::new();
@@ -83,7 +83,7 @@ fn scenario_row(
     cells: &[IndexedCell<'_>],
     columns: &BTreeSet<Column>,
     diagnostics: &Diagnostics,
-) -> Markup {
+) -> Html {
     let name = ScenarioId::parse(scenario).name_in(property);
     html! {
         tr {
@@ -102,7 +102,7 @@ fn scenario_row(
     }
 }
 
-fn grid_entry(index: usize, cell: &CellReport) -> Markup {
+fn grid_entry(index: usize, cell: &CellReport) -> Html {
     let variant = wording::variant_suffix(&cell.id);
     let effects = wording::count_or_dash(cell.counts.effects);
     let deliveries = wording::count_or_dash(cell.counts.deliveries);

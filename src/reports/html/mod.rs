@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use sha2::{Digest, Sha256};
 
 use super::logs::LogTail;
@@ -74,7 +74,7 @@ pub(super) fn render_text(headline: &str, text: &str) -> String {
     document(headline, STYLE, "", &body)
 }
 
-fn document(title: &str, style: &str, script: &str, body: &Markup) -> String {
+fn document(title: &str, style: &str, script: &str, body: &Html) -> String {
     let policy = content_security_policy(style, script);
     let page = html! {
         (DOCTYPE)
@@ -85,9 +85,9 @@ fn document(title: &str, style: &str, script: &str, body: &Markup) -> String {
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="color-scheme" content="light dark";
                 title { "ackproof: " (title) }
-                style { (PreEscaped(style)) }
+                style { (Html::from_already_escaped(style.to_owned())) }
             }
-            body { (body) script { (PreEscaped(script)) } }
+            body { (body) script { (Html::from_already_escaped(script.to_owned())) } }
         }
     };
     page.into_string() + "\n"
@@ -103,17 +103,17 @@ fn tested_service(report: &RunReport, diagnostics: &Diagnostics) -> Option<Strin
 }
 
 /// Full sections for the worst cells, and short ones once the page is full.
-fn cell_sections(cells: &[IndexedCell<'_>], diagnostics: &Diagnostics) -> Markup {
+fn cell_sections(cells: &[IndexedCell<'_>], diagnostics: &Diagnostics) -> Html {
     let mut bytes_left = MAX_CELLS_BYTES.checked_sub(cells.len() * RESERVED_BYTES_PER_CELL);
     let sections = cells.iter().map(|&(index, cell)| {
         let full = cell::full_section(index, cell, diagnostics).into_string();
         bytes_left = bytes_left.and_then(|bytes| bytes.checked_sub(full.len()));
         if bytes_left.is_some() { full } else { cell::short_section(index, cell).into_string() }
     });
-    PreEscaped(sections.collect())
+    Html::from_already_escaped(sections.collect())
 }
 
-fn risks_and_warnings(report: &RunReport) -> Markup {
+fn risks_and_warnings(report: &RunReport) -> Html {
     let lines = notices::lines(report);
     html! {
         @if !lines.is_empty() {
@@ -125,7 +125,7 @@ fn risks_and_warnings(report: &RunReport) -> Markup {
     }
 }
 
-fn broker_errors(diagnostics: &Diagnostics) -> Markup {
+fn broker_errors(diagnostics: &Diagnostics) -> Html {
     let Some(summary) = diagnostics.broker_errors.summary() else { return html! {} };
     html! {
         section aria-labelledby="errors" {
@@ -156,7 +156,7 @@ fn start_time(report: &RunReport) -> String {
     escape_line(&to_the_second.replace('T', " "))
 }
 
-fn page_header(report: &RunReport, service: Option<&str>, headline: &str) -> Markup {
+fn page_header(report: &RunReport, service: Option<&str>, headline: &str) -> Html {
     let run = &report.run;
     let profile = escape_line(&run.profile);
     html! {
@@ -199,7 +199,7 @@ fn format_duration(ms: u64) -> String {
 }
 
 /// An outcome as a colour, a symbol and a word. A non-empty `count` precedes the word.
-fn badge(outcome: Outcome, count: &str) -> Markup {
+fn badge(outcome: Outcome, count: &str) -> Html {
     let symbol = match outcome {
         Outcome::Fail => "✗",
         Outcome::Inconclusive => "?",
@@ -217,7 +217,7 @@ fn badge(outcome: Outcome, count: &str) -> Markup {
 }
 
 /// The failed and inconclusive cells, with one sentence each.
-fn problem_list(cells: &[IndexedCell<'_>]) -> Markup {
+fn problem_list(cells: &[IndexedCell<'_>]) -> Html {
     let problems: Vec<_> = cells.iter().filter(|(_, cell)| wording::is_problem(cell)).collect();
     html! {
         @if !problems.is_empty() {
@@ -271,7 +271,7 @@ fn problem_summary(cell: &CellReport) -> String {
 }
 
 /// The table of a sweep, in which each crash point links to its cell.
-fn crash_points(report: &RunReport) -> Markup {
+fn crash_points(report: &RunReport) -> Html {
     let Some(map) = &report.crash_map else { return html! {} };
     let cell_index = |id: &String| report.cells.iter().position(|cell| cell.id == *id);
     html! {
@@ -300,7 +300,7 @@ fn crash_points(report: &RunReport) -> Markup {
     }
 }
 
-fn run_details(report: &RunReport, workers: &[WorkerRun]) -> Markup {
+fn run_details(report: &RunReport, workers: &[WorkerRun]) -> Html {
     let run = &report.run;
     html! {
         section aria-labelledby="run" {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::reports::long_runs::{self, format_clock};
 use crate::reports::text::escape_line;
@@ -24,7 +24,7 @@ struct FaultBand {
     merged_faults: u32,
 }
 
-pub(super) fn render(cell: &CellReport, series: &TimeSeries) -> Markup {
+pub(super) fn render(cell: &CellReport, series: &TimeSeries) -> Html {
     let bands = fault_bands(cell, series);
     let span_s = series.interval_s * series.backlog.len() as u64;
     let rates = [("effects", &series.effects_per_s), ("published", &series.published_per_s)];
@@ -73,12 +73,7 @@ fn fault_bands(cell: &CellReport, series: &TimeSeries) -> Vec<FaultBand> {
     bands
 }
 
-fn plot(
-    title: &str,
-    lines: &[(&str, &IntervalValues)],
-    bands: &[FaultBand],
-    span_s: u64,
-) -> Markup {
+fn plot(title: &str, lines: &[(&str, &IntervalValues)], bands: &[FaultBand], span_s: u64) -> Html {
     let Some(peak) = lines.iter().flat_map(|(_, values)| values.iter().flatten()).max() else {
         return html! {};
     };

@@ -1,7 +1,7 @@
 //! Lays out the sections of a result: a card for each bug, risk and reason for an inconclusive
 //! result, the comparison with an old version, and the coverage.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{Page, badge, field, list, prose, risk_badge};
 use crate::names::Outcome;
@@ -13,7 +13,7 @@ use crate::reports::text::{escape_line, escape_short};
 const MAX_CARDS: usize = 20;
 
 impl Page<'_> {
-    pub(super) fn findings(&self) -> Markup {
+    pub(super) fn findings(&self) -> Html {
         let ServiceResult { findings, risks, inconclusive, .. } = self.result;
         let [failed, undecided] = [Outcome::Fail, Outcome::Inconclusive].map(|one| badge(one, ""));
         html! {
@@ -51,12 +51,12 @@ impl Page<'_> {
         }
     }
 
-    pub(super) fn comparison(&self) -> Option<Markup> {
+    pub(super) fn comparison(&self) -> Option<Html> {
         let section = self.result.comparison_section()?;
         Some(self.overview("comparison", &section.heading.as_ref()?.1, &section))
     }
 
-    pub(super) fn coverage(&self) -> Markup {
+    pub(super) fn coverage(&self) -> Html {
         let mut section = self.result.coverage_section(Detail::Full, UNLIMITED);
         let (caught, controls) =
             (self.report.summary.controls_caught, self.report.summary.controls);
@@ -69,7 +69,7 @@ impl Page<'_> {
         self.overview("coverage", "Coverage", &section)
     }
 
-    fn overview(&self, id: &str, title: &str, content: &Section) -> Markup {
+    fn overview(&self, id: &str, title: &str, content: &Section) -> Html {
         let as_list = |text: &str| list(&Vec::from_iter(text.lines().map(String::from)));
         html! {
             section aria-labelledby=(id) {
@@ -79,7 +79,7 @@ impl Page<'_> {
         }
     }
 
-    pub(super) fn fields(&self, section: &Section, format_text: fn(&str) -> Markup) -> Markup {
+    pub(super) fn fields(&self, section: &Section, format_text: fn(&str) -> Html) -> Html {
         let lay_out = |content: &Content| match content {
             Content::Text { text, .. } | Content::Unwrapped(text) => format_text(text),
             Content::Scenarios(all, suffix) => html! { (self.links(all)) (escape_line(suffix)) },
@@ -98,7 +98,7 @@ impl Page<'_> {
         html! { @for (label, content) in &section.fields { (field(label, lay_out(content))) } }
     }
 
-    fn timeline_field(&self, scenario: &Scenario) -> Markup {
+    fn timeline_field(&self, scenario: &Scenario) -> Html {
         let Some(timeline) = self.result.timelines.get(&scenario.cell) else { return html! {} };
         let link = html! {
             a.timeline-link href=[self.address(scenario)] {
@@ -110,7 +110,7 @@ impl Page<'_> {
     }
 }
 
-fn heading(badge: &Markup, headline: &str, other_scenarios: usize) -> Markup {
+fn heading(badge: &Html, headline: &str, other_scenarios: usize) -> Html {
     html! {
         h3 {
             (badge) " " span.headline { (escape_line(headline)) } " "

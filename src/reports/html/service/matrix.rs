@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::Page;
 use crate::checks::format_count;
@@ -16,7 +16,7 @@ const COLUMNS_PER_TABLE: usize = 8;
 const MAX_TABLES: usize = 12;
 
 impl Page<'_> {
-    pub(super) fn matrix(&self) -> Markup {
+    pub(super) fn matrix(&self) -> Html {
         let entries = &self.result.matrix;
         let possible = Vec::from_iter(entries.iter().filter(|entry| can_occur(entry)));
         let mut interactions = distinct(entries.iter().map(|one| &one.combination.interaction));
@@ -58,7 +58,7 @@ impl Page<'_> {
         }
     }
 
-    fn table(&self, entries: &[&MatrixEntry], columns: &[&String]) -> Markup {
+    fn table(&self, entries: &[&MatrixEntry], columns: &[&String]) -> Html {
         let mut entries = entries.to_vec();
         entries.retain(|entry| columns.contains(&&entry.combination.interaction));
         let place = |action: &String, interaction: &String| {
@@ -101,7 +101,7 @@ impl Page<'_> {
     }
 
     /// The scenarios that ran at one place, or else the reason why none did.
-    fn place(&self, entries: &[&MatrixEntry]) -> Markup {
+    fn place(&self, entries: &[&MatrixEntry]) -> Html {
         let scenarios = Vec::from_iter(entries.iter().filter_map(|one| one.scenario.as_ref()));
         let Some(first) = entries.first() else { return html! {} };
         html! {

@@ -8,7 +8,7 @@ mod timeline;
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     badge, broker_errors, crash_points, document, format_duration, run_details, start_time,
@@ -50,11 +50,13 @@ pub(super) fn render(
         (crash_points(report))
         (page.coverage())
     };
+    let overview = overview.into_string();
+    let scenarios = page.scenarios(overview.len());
     let body = html! {
         (page.header(&name, &headline))
         main {
-            (overview)
-            (page.scenarios(overview.0.len()))
+            (Html::from_already_escaped(overview))
+            (scenarios)
             (broker_errors(diagnostics))
             (run_details(report, &[]))
         }
@@ -82,7 +84,7 @@ impl Page<'_> {
         }
     }
 
-    fn header(&self, name: &str, headline: &str) -> Markup {
+    fn header(&self, name: &str, headline: &str) -> Html {
         let RunReport { run, summary, .. } = self.report;
         let not_run = wording::count_not_run(self.report);
         html! {
@@ -112,11 +114,11 @@ impl Page<'_> {
         self.indexes.get(scenario.cell.as_str()).map(|index| format!("#c{index}"))
     }
 
-    fn link(&self, scenario: &Scenario) -> Markup {
+    fn link(&self, scenario: &Scenario) -> Html {
         html! { a href=[self.address(scenario)] { (escape_short(&scenario.full_name)) } }
     }
 
-    fn links(&self, scenarios: &[Scenario]) -> Markup {
+    fn links(&self, scenarios: &[Scenario]) -> Html {
         html! {
             @for (position, scenario) in scenarios.iter().take(MAX_LINKS).enumerate() {
                 @if position > 0 { ", " }
@@ -127,7 +129,7 @@ impl Page<'_> {
     }
 
     /// A scenario that passed is marked if it showed a risk.
-    fn badge(&self, scenario: &Scenario) -> Markup {
+    fn badge(&self, scenario: &Scenario) -> Html {
         let has_risk = !self.result.risks_of(&scenario.cell).is_empty();
         if has_risk && scenario.outcome == Outcome::Pass {
             risk_badge()
@@ -139,21 +141,24 @@ impl Page<'_> {
     }
 }
 
-fn risk_badge() -> Markup {
+fn risk_badge() -> Html {
     html! { span.badge.known { span aria-hidden="true" { "!" } " risk" } }
 }
 
-fn not_run_badge(prefix: &str) -> Markup {
+fn not_run_badge(prefix: &str) -> Html {
     html! { span.badge.unsupported { span aria-hidden="true" { "–" } " " (prefix) "not run" } }
 }
 
 /// An entry of a description list, unless it would be empty.
-fn field(label: &str, content: Markup) -> Markup {
-    html! { @if !content.0.is_empty() { dt { (label) } dd { (content) } } }
+fn field(label: &str, content: Html) -> Html {
+    let content = content.into_string();
+    html! {
+        @if !content.is_empty() { dt { (label) } dd { (Html::from_already_escaped(content)) } }
+    }
 }
 
 /// Text with its line breaks, and with code between pairs of backticks.
-fn prose(text: &str) -> Markup {
+fn prose(text: &str) -> Html {
     let text = escape_block(&text.trim().replace('\t', "    "), MAX_BLOCK_CHARS);
     let has_pairs = text.matches('`').count().is_multiple_of(2);
     let parts = text.split(|character: char| has_pairs && character == '`');
@@ -168,7 +173,7 @@ fn prose(text: &str) -> Markup {
     }
 }
 
-fn list(items: &[String]) -> Markup {
+fn list(items: &[String]) -> Html {
     match items {
         [] => html! {},
         [only] => prose(only),
@@ -182,7 +187,8 @@ mod tests {
 
     #[test]
     fn only_paired_backticks_become_markup() {
-        assert!(prose("<b> `<i>`\u{1b}").0.contains("&lt;b&gt; <code>&lt;i&gt;</code>\\u{1b}"));
-        assert!(prose("in `handle'").0.contains("in `handle'"));
+        let html = |text| prose(text).into_string();
+        assert!(html("<b> `<i>`\u{1b}").contains("&lt;b&gt; <code>&lt;i&gt;</code>\\u{1b}"));
+        assert!(html("in `handle'").contains("in `handle'"));
     }
 }

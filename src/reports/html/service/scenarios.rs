@@ -1,6 +1,6 @@
 //! Renders a section for each scenario: its result, its faults, its timeline and its logs.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use super::{Page, field, list, prose, timeline};
 use crate::names::Outcome;
@@ -14,7 +14,7 @@ use crate::verdict::{CellReport, FaultReport};
 impl Page<'_> {
     /// The example of each finding comes first, and is expanded. The last sections are shortened
     /// once the page is full.
-    pub(super) fn scenarios(&self, used_bytes: usize) -> Markup {
+    pub(super) fn scenarios(&self, used_bytes: usize) -> Html {
         let is_example = |scenario: &Scenario| {
             self.result.findings.iter().any(|finding| finding.example.scenario == *scenario)
                 || self.result.risks.iter().any(|risk| risk.is_denied && risk.scenario == *scenario)
@@ -25,8 +25,9 @@ impl Page<'_> {
         let reserved = (scenarios.len() * RESERVED_BYTES_PER_CELL).min(MAX_CELLS_BYTES / 2);
         let mut bytes_left = MAX_CELLS_BYTES.checked_sub(used_bytes + reserved);
         let sections = scenarios.into_iter().map(|(index, (scenario, cell))| {
-            let content = self.content(cell);
-            bytes_left = bytes_left.and_then(|bytes| bytes.checked_sub(content.0.len()));
+            let content = self.content(cell).into_string();
+            bytes_left = bytes_left.and_then(|bytes| bytes.checked_sub(content.len()));
+            let content = Html::from_already_escaped(content);
             let section = html! {
                 details.cell open[is_example(scenario)] {
                     summary {
@@ -48,12 +49,12 @@ impl Page<'_> {
         html! {
             section aria-labelledby="scenarios" {
                 h2 id="scenarios" { "Scenarios" }
-                (PreEscaped(sections))
+                (Html::from_already_escaped(sections))
             }
         }
     }
 
-    fn content(&self, cell: &CellReport) -> Markup {
+    fn content(&self, cell: &CellReport) -> Html {
         let file_name: fn(&str) -> &str = |path| path.rsplit('/').next().unwrap_or_default();
         let timeline = self.result.timelines.get(&cell.id);
         html! {
@@ -74,7 +75,7 @@ impl Page<'_> {
         }
     }
 
-    fn result_fields(&self, cell: &CellReport) -> Markup {
+    fn result_fields(&self, cell: &CellReport) -> Html {
         let finding = self.result.finding_of(&cell.id);
         let mut failures = finding.into_iter().flat_map(|finding| finding.failures());
         let failure = failures.find(|failure| failure.scenario.cell == cell.id);
@@ -116,7 +117,7 @@ fn servers(cell: &CellReport) -> String {
     escape_line(&format!("{} {broker} and postgres {database}", cell.broker))
 }
 
-fn faults(faults: &[FaultReport]) -> Markup {
+fn faults(faults: &[FaultReport]) -> Html {
     let describe = |fault: &FaultReport| {
         let id = if faults.len() > 1 { format!("`{}`: ", fault.id) } else { String::new() };
         let status = if fault.landed { "" } else { "Not confirmed: " };

@@ -1,6 +1,6 @@
 //! Renders the steps of an event in a scenario beside its steps without faults.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::prose;
 use crate::reports::text::{escape_line, escape_short};
@@ -9,7 +9,7 @@ use crate::verdict::timeline::TimelineEntryKind::{End, Fault};
 use crate::verdict::timeline::comparison::Row;
 use crate::verdict::timeline::service::Step;
 
-pub(super) fn render(timeline: &EventTimeline) -> Markup {
+pub(super) fn render(timeline: &EventTimeline) -> Html {
     let is_compared = timeline.has_fault_free_run();
     html! {
         h4 { "Timeline of " (escape_short(&timeline.event)) }
@@ -36,7 +36,7 @@ pub(super) fn render(timeline: &EventTimeline) -> Markup {
     }
 }
 
-fn table_row(timeline: &EventTimeline, index: usize, row: &Row) -> Markup {
+fn table_row(timeline: &EventTimeline, index: usize, row: &Row) -> Html {
     let is_first = timeline.first_difference == Some(index);
     let log = &timeline.logs[index];
     let kind = row.scenario.as_ref().map(|step| step.entry.kind);
@@ -67,7 +67,7 @@ fn table_row(timeline: &EventTimeline, index: usize, row: &Row) -> Markup {
     }
 }
 
-fn sentence(step: &Step) -> Markup {
+fn sentence(step: &Step) -> Html {
     html! {
         @if let Some(process) = &step.process {
             span.soft { (escape_short(&process.to_string())) } " "

@@ -43,7 +43,7 @@ fn collect_ambiguities(node: &Node, ambiguities: &mut Vec<Ambiguity>) {
         Content::List(_, items) => {
             items.iter().for_each(|item| collect_ambiguities(item, ambiguities));
         }
-        Content::Scalar(text, ScalarStyle::Plain) if is_ambiguous_number(text) => {
+        Content::Scalar(text, ScalarStyle::Plain { .. }) if is_ambiguous_number(text) => {
             let message = format!("ambiguous number `{text}`: YAML parsers read it differently");
             ambiguities.push((Rule::OtherNotation, node.range.clone(), message, None));
         }
@@ -52,7 +52,7 @@ fn collect_ambiguities(node: &Node, ambiguities: &mut Vec<Ambiguity>) {
 }
 
 fn is_merge_key(key: &Node) -> bool {
-    matches!(&key.content, Content::Scalar(text, ScalarStyle::Plain) if text == "<<")
+    matches!(&key.content, Content::Scalar(text, ScalarStyle::Plain { .. }) if text == "<<")
 }
 
 /// Whether an unquoted text is a number such as `0x10`, `1_0` or `010`. The last is eight to some

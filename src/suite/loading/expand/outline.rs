@@ -142,22 +142,22 @@ impl<'t> Reader<'t> {
     fn read_document(&mut self) -> Option<Node> {
         loop {
             match self.next_event()?.0 {
-                Event::StreamStart => {}
-                Event::DocumentStart(..) => break,
+                Event::StreamStart { .. } => {}
+                Event::DocumentStart { .. } => break,
                 _ => return None,
             }
         }
         let (event, range) = self.next_event()?;
         let root = self.read_node(event, range, 0)?;
-        matches!(self.next_event()?.0, Event::DocumentEnd).then_some(())?;
-        matches!(self.next_event()?.0, Event::StreamEnd).then_some(root)
+        matches!(self.next_event()?.0, Event::DocumentEnd { .. }).then_some(())?;
+        matches!(self.next_event()?.0, Event::StreamEnd { .. }).then_some(root)
     }
 
     /// Skips comments.
     fn next_event(&mut self) -> Option<(Event<'t>, Range<usize>)> {
         loop {
             let (event, span) = self.parser.next_event()?.ok()?;
-            if !matches!(event, Event::Comment(..)) {
+            if !matches!(event, Event::Comment { .. }) {
                 return Some((event, span.byte_range()?));
             }
         }
@@ -167,13 +167,15 @@ impl<'t> Reader<'t> {
     fn read_anchor(&mut self) -> Option<String> {
         loop {
             match self.parser.peek()? {
-                Ok((Event::Comment(..), _)) => self.parser.next_event(),
-                Ok((Event::Anchor(..), _)) => break,
+                Ok((Event::Comment { .. }, _)) => self.parser.next_event(),
+                Ok((Event::Anchor { .. }, _)) => break,
                 _ => return None,
             };
         }
-        let (Event::Anchor(id, name), range) = self.next_event()? else { return None };
-        self.anchors_by_id.insert(id, AnchorName { text: name.to_string(), range });
+        let (Event::Anchor { anchor_id, name, .. }, range) = self.next_event()? else {
+            return None;
+        };
+        self.anchors_by_id.insert(anchor_id, AnchorName { text: name.to_string(), range });
         Some(name.into_owned())
     }
 
@@ -182,34 +184,36 @@ impl<'t> Reader<'t> {
         if self.node_count > MAX_NODES || depth > MAX_DEPTH {
             return None;
         }
-        if has_tag(&event) {
+        if event.tag().is_some() {
             self.tagged.push(range.clone());
         }
         let anchor = match &event {
-            Event::Alias(_) | Event::UnresolvedAlias(_) => None,
+            Event::Alias { .. } | Event::UnresolvedAlias { .. } => None,
             _ => self.read_anchor(),
         };
         let (range, content) = match event {
-            Event::Scalar(text, style, ..) => (range, Content::Scalar(text.into_owned(), style)),
-            Event::Alias(id) => {
+            Event::Scalar { value, style, .. } => {
+                (range, Content::Scalar(value.into_owned(), style))
+            }
+            Event::Alias { anchor_id, .. } => {
                 let text = self.text.get(range.start + 1..range.end)?.to_owned();
                 let name = AnchorName { text, range: range.clone() };
-                let anchor = self.anchors_by_id.get(&id).map(|anchor| anchor.range.clone());
+                let anchor = self.anchors_by_id.get(&anchor_id).map(|anchor| anchor.range.clone());
                 self.aliases.push(Alias { name, anchor });
                 (range, Content::Alias)
             }
-            Event::UnresolvedAlias(name) => {
+            Event::UnresolvedAlias { name, .. } => {
                 let name = AnchorName { text: name.into_owned(), range: range.clone() };
                 self.aliases.push(Alias { name, anchor: None });
                 (range, Content::Alias)
             }
-            Event::MappingStart(style, ..) => {
+            Event::MappingStart { style, .. } => {
                 let (extent, children) = self.read_children(range, style, depth)?;
                 let mut children = children.into_iter();
                 let entries = std::iter::from_fn(|| children.next().zip(children.next()));
                 (extent, Content::Map(style, entries.collect()))
             }
-            Event::SequenceStart(style, ..) => {
+            Event::SequenceStart { style, .. } => {
                 let (extent, items) = self.read_children(range, style, depth)?;
                 (extent, Content::List(style, items))
             }
@@ -228,7 +232,7 @@ impl<'t> Reader<'t> {
         let mut children = Vec::new();
         loop {
             let (event, range) = self.next_event()?;
-            if matches!(event, Event::SequenceEnd | Event::MappingEnd) {
+            if matches!(event, Event::SequenceEnd { .. } | Event::MappingEnd { .. }) {
                 return Some((close(extent, &range, style), children));
             }
             let child = self.read_node(event, range, depth + 1)?;
@@ -243,16 +247,7 @@ impl<'t> Reader<'t> {
 fn close(extent: Range<usize>, end_event: &Range<usize>, style: StructureStyle) -> Range<usize> {
     match style {
         StructureStyle::Flow => extent.start..extent.end.max(end_event.end),
-        StructureStyle::Block => extent,
-    }
-}
-
-fn has_tag(event: &Event<'_>) -> bool {
-    match event {
-        Event::Scalar(.., tag) | Event::SequenceStart(.., tag) | Event::MappingStart(.., tag) => {
-            tag.is_some()
-        }
-        _ => false,
+        _ => extent,
     }
 }
 

@@ -158,7 +158,7 @@ fn is_variable_name(name: &str) -> bool {
 fn read_literal(node: &Node, reporter: &mut Reporter<'_>) -> Option<Literal> {
     let written = reporter.file.text.get(node.range.clone())?;
     let text = match &node.content {
-        Content::Scalar(_, ScalarStyle::Plain) => written,
+        Content::Scalar(_, ScalarStyle::Plain { .. }) => written,
         Content::Scalar(text, _) => text,
         _ => {
             let message = "expected a literal string or number";
@@ -413,10 +413,12 @@ impl Placeholder {
             None => "${",
         };
         match self.style {
-            ScalarStyle::Plain => is_safe_unquoted(value).then(|| value.to_owned()),
-            ScalarStyle::SingleQuoted => Some(value.replace('\'', "''")),
-            ScalarStyle::DoubleQuoted => Some(value.replace('\\', "\\\\").replace('"', "\\\"")),
-            ScalarStyle::Literal | ScalarStyle::Folded => Some(value.to_owned()),
+            ScalarStyle::SingleQuoted { .. } => Some(value.replace('\'', "''")),
+            ScalarStyle::DoubleQuoted { .. } => {
+                Some(value.replace('\\', "\\\\").replace('"', "\\\""))
+            }
+            ScalarStyle::Literal { .. } | ScalarStyle::Folded { .. } => Some(value.to_owned()),
+            _ => is_safe_unquoted(value).then(|| value.to_owned()),
         }
     }
 
