@@ -18,7 +18,7 @@ pub use crate::evidence::event::{
     ProbeTiming, Process, ReadKind, Record, SettleStep, TopicCounts,
 };
 pub use crate::evidence::hashing::{sha256_of, sha256_of_file};
-pub use crate::evidence::source::HistorySource;
+pub use crate::evidence::source::{HistorySource, UnusableHistory};
 pub use crate::names::identity::Trial;
 pub use crate::names::{
     BrokerKind, CallOutcome, EventSet, EvidenceSource, Failpoint, ID_PATTERN, Level, Operation,

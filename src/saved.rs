@@ -11,6 +11,7 @@ mod shards;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -23,7 +24,7 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::hashing::{root_hash, sha256_of_file};
 use crate::evidence::limits::checked_file_size;
-use crate::evidence::source::HistoryFiles;
+use crate::evidence::source::{HistoryFiles, UnusableHistory};
 use crate::evidence::store::find_history;
 use crate::plan::{PLAN_VERSION, Plan};
 use crate::reports::service::facts::{FACTS_VERSION, ServiceFacts};
@@ -61,7 +62,7 @@ pub struct Evidence {
     pub plan: Plan,
     pub run: RunRecord,
     /// By unit: its history, or why it cannot be used.
-    pub histories: BTreeMap<String, Result<History, String>>,
+    pub histories: BTreeMap<String, Result<History, UnusableHistory>>,
     pub root_hash: String,
 }
 
@@ -77,7 +78,8 @@ pub fn judge(dir: &Path) -> Result<RunReport, EvidenceError> {
 /// run, pass one of the folders in `parts/`.
 pub fn read_evidence(dir: &Path) -> Result<Evidence, EvidenceError> {
     let VerifiedEvidence { plan, run, files, root_hash } = verify_hashes(dir)?;
-    let load = |path: PathBuf| History::read(&path).map_err(|e| e.to_string());
+    let load =
+        |path: PathBuf| History::read(&path).map_err(|e| UnusableHistory::Invalid(Arc::new(e)));
     let histories = files.into_iter().map(|(unit, path)| (unit, path.and_then(load))).collect();
     Ok(Evidence { plan, run, histories, root_hash })
 }
@@ -106,14 +108,18 @@ fn verify_hashes(dir: &Path) -> Result<VerifiedEvidence, EvidenceError> {
             && let Err(error) = checked_file_size(path)
         {
             hashes.push((name.clone(), String::new()));
-            files.insert(unit_id.clone(), Err(format!("{name} is {error}")));
+            let too_large =
+                UnusableHistory::TooLarge { name: name.clone(), error: Arc::new(error) };
+            files.insert(unit_id.clone(), Err(too_large));
             continue;
         }
         let hash = path.as_ref().ok().and_then(|path| sha256_of_file(path).ok());
         let hash = hash.unwrap_or_default();
         let history = match path {
             Ok(path) if hash == unit_run.sha256 => Ok(path),
-            Err(e) if e.why == NOT_A_LOCAL_FILE => Err(format!("{name} is {NOT_A_LOCAL_FILE}")),
+            Err(e) if e.why == NOT_A_LOCAL_FILE => {
+                Err(UnusableHistory::NotLocal { name: name.clone() })
+            }
             _ => Err(mismatch_reason(name, &hash)),
         };
         hashes.push((name.clone(), hash));
@@ -273,11 +279,13 @@ fn check_version(path: &Path, version: Option<u64>, expected: u32) -> Result<(),
     }
 }
 
-fn mismatch_reason(name: &str, actual_hash: &str) -> String {
+fn mismatch_reason(name: &str, actual_hash: &str) -> UnusableHistory {
+    let name = name.to_owned();
     if actual_hash.is_empty() {
-        return format!("{name} is missing or cannot be read");
+        UnusableHistory::Missing { name }
+    } else {
+        UnusableHistory::Changed { name }
     }
-    format!("{name} was changed after the run: its SHA-256 differs")
 }
 
 pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, EvidenceError> {

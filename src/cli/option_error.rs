@@ -1,10 +1,12 @@
 //! The reasons why the options of `try` and `chaos` are refused, and their wording.
 
-use super::try_command::{BROKER_QUESTION, HttpOptionError};
+use super::try_command::{BROKER_QUESTION, HttpOptionError, NO_UPGRADE};
 use crate::containers::compose::error::ComposeError;
 use crate::drivers::Error;
 use crate::drivers::messages::error::MessageError;
 use crate::drivers::planning::cluster::ClusterRefusal;
+use crate::drivers::service::UpgradeError;
+use crate::names::BrokerKind;
 use crate::suite::request::RequestError;
 
 #[derive(Debug, thiserror::Error)]
@@ -75,6 +77,22 @@ pub(crate) enum OptionError {
     UnknownReference(String),
     #[error("invalid --shard `{text}`: expected I/N, such as `2/5`, with N up to {max}")]
     InvalidShard { text: String, max: u64 },
+    #[error("expected numbers or ascending ranges, such as `1,5` or `1..10`")]
+    InvalidSeeds,
+    #[error("expected at most {max} seeds: start several runs")]
+    TooManySeeds { max: usize },
+    #[error("--upgrade and --nodes restart their servers, so remove --cluster")]
+    RestartOnCluster,
+    #[error("invalid --nodes 2: Kafka needs 3 to keep its quorum without one")]
+    TwoKafkaNodes,
+    #[error("--against cannot be combined with --upgrade: pass --upgrade none")]
+    AgainstWithUpgrade,
+    #[error(
+        "invalid --upgrade `{value}`: expected {broker}=VERSION, postgres=VERSION or {NO_UPGRADE}"
+    )]
+    MalformedUpgrade { value: String, broker: BrokerKind },
+    #[error("invalid --upgrade `{value}`: {problem}")]
+    InvalidUpgrade { value: String, problem: UpgradeError },
 }
 
 impl From<OptionError> for Error {

@@ -37,6 +37,7 @@ use clap::{ArgMatches, Args, FromArgMatches};
 
 pub(super) use self::http_options::HttpOptionError;
 pub(super) use self::loop_arguments::LoopArguments;
+pub(super) use self::server_options::NO_UPGRADE;
 pub(super) use self::service_options::ServiceOptions;
 use super::arguments::{IMAGES_VARIABLE, WORKERS_VARIABLE, path_or_built_in};
 use super::option_error::OptionError;
@@ -163,7 +164,7 @@ pub(super) async fn run(
     test.selection.is_last_failed = looping.last_failed;
     test.selection.shard = looping.shard;
     test.service.old_version = against::old_version(looping, &test)?;
-    looping.servers.apply_to(&mut test).map_err(Error::Usage)?;
+    looping.servers.apply_to(&mut test)?;
     test.check_server_configs()?;
     if service_options.list {
         let scenarios = test.list()?;

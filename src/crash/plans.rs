@@ -8,6 +8,7 @@ use crate::names::identity::{CellId, Suffix};
 use crate::plan::{Cell, CrashPoint, FrameSide, Plan, Unit, UnitRole};
 use crate::spec::FaultSpec;
 use crate::spec::frame::{AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec};
+use crate::suite::manifest::MissingCapability;
 
 /// The fault to inject at each crash point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,33 +30,44 @@ pub struct SweepTarget {
     pub(crate) recording: String,
 }
 
+/// Why a plan cannot be swept.
+#[derive(Debug, thiserror::Error)]
+pub enum SweepError {
+    #[error(
+        "a sweep needs exactly one cell, but found [{}]: pass a suite with one scenario to --suite",
+        .ids.join(", ")
+    )]
+    NotOneCell { ids: Vec<String> },
+    #[error("{cell}: {} is not supported: {}", .gap.capability, .gap.reason)]
+    Unsupported { cell: String, gap: MissingCapability },
+    #[error("the plan has no unit for cell {cell}")]
+    NoUnit { cell: String },
+    #[error("{scenario} must have exactly one fault: a `frame` fault on the worker under test")]
+    NotOneFrameFault { scenario: String },
+    #[error("fault {fault} must select an event, for example `which: {{event: 1}}`")]
+    NoEvent { fault: String },
+}
+
 /// The first stage of a sweep: the negative controls, and the scenario without its fault but with
 /// its worker's frames recorded. Until the crash points are known, the cell reports that recording.
 ///
 /// # Errors
 /// Unless the plan has one supported cell, whose only fault is a `frame` fault on an event.
-pub fn plan_recording(plan: &Plan) -> Result<(Plan, SweepTarget), String> {
+pub fn plan_recording(plan: &Plan) -> Result<(Plan, SweepTarget), SweepError> {
     let [cell] = plan.cells.as_slice() else {
-        let ids: Vec<&str> = plan.cells.iter().map(|cell| cell.id.as_str()).collect();
-        return Err(format!(
-            "a sweep needs exactly one cell, but found [{}]: pass a suite with one scenario to \
-             --suite",
-            ids.join(", ")
-        ));
+        let ids = plan.cells.iter().map(|cell| cell.id.clone()).collect();
+        return Err(SweepError::NotOneCell { ids });
     };
     if let Some(gap) = &cell.unsupported {
-        return Err(format!("{}: {} is not supported: {}", cell.id, gap.capability, gap.reason));
+        return Err(SweepError::Unsupported { cell: cell.id.clone(), gap: gap.clone() });
     }
     let subject = plan.units.iter().find(|unit| unit.id == cell.subject);
-    let subject = subject.ok_or_else(|| format!("the plan has no unit for cell {}", cell.id))?;
+    let subject = subject.ok_or_else(|| SweepError::NoUnit { cell: cell.id.clone() })?;
     let [FaultSpec::Frame(fault)] = subject.faults.as_slice() else {
-        let requirement = "must have exactly one fault: a `frame` fault on the worker under test";
-        return Err(format!("{} {requirement}", cell.scenario));
+        return Err(SweepError::NotOneFrameFault { scenario: cell.scenario.clone() });
     };
     let event = fault.which.event();
-    let event = event.ok_or_else(|| {
-        format!("fault {} must select an event, for example `which: {{event: 1}}`", fault.id)
-    })?;
+    let event = event.ok_or_else(|| SweepError::NoEvent { fault: fault.id.clone() })?;
     let target = SweepTarget {
         fault: fault.id.clone(),
         worker: fault.worker.clone(),

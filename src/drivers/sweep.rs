@@ -12,8 +12,8 @@ use super::{Error, planning, render_problems};
 use crate::crash::{self, SweepMode, SweepTarget};
 use crate::evidence::event::Event;
 use crate::plan::{self, Plan, Request};
-use crate::suite::LoadedFiles;
 use crate::suite::effective_scenario::EffectiveScenario;
+use crate::suite::{LoadedFiles, Problem};
 
 pub(crate) struct Sweep {
     pub(crate) suite: PathBuf,
@@ -24,6 +24,14 @@ pub(crate) struct Sweep {
     pub(crate) fault: SweepMode,
     /// Selects among the crash points.
     pub(crate) filters: Vec<String>,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum CrashPointError {
+    #[error("no frame of `{worker}` refers to event {event}: see {history}")]
+    NoFrame { worker: String, event: u32, history: String },
+    #[error("{}", render_problems(.0))]
+    InvalidFilter(Vec<Problem>),
 }
 
 impl Sweep {
@@ -44,7 +52,7 @@ impl Sweep {
         for unit in &mut plan.units {
             unit.update_state_check(|spec| spec.witness = false);
         }
-        let (recording_plan, target) = crash::plan_recording(&plan).map_err(Error::Usage)?;
+        let (recording_plan, target) = crash::plan_recording(&plan).map_err(Error::usage)?;
         let recording = RunnablePlan { plan: recording_plan, manifests };
         let mut serial_runs = SerialRunPlanner::default();
         Runner::new(&recording, options, command)
@@ -67,7 +75,7 @@ impl Sweep {
         suite_plan: &Plan,
         target: &SweepTarget,
         first_stage: &FinishedStages,
-    ) -> Result<Option<Plan>, String> {
+    ) -> Result<Option<Plan>, CrashPointError> {
         let SweepTarget { recording, event, worker, .. } = target;
         let unit = first_stage.plan.units.iter().find(|unit| unit.id == *recording);
         let Some(unit) = unit else { return Ok(None) };
@@ -79,13 +87,17 @@ impl Sweep {
         let event_id = history.planned_events().nth(index).map(|planned| planned.event.clone());
         let frames = crash::recorded_round_trips(&history, &event_id.unwrap_or_default());
         if frames.is_empty() {
-            let path = unit.history_path();
-            return Err(format!("no frame of `{worker}` refers to event {event}: see {path}"));
+            let history = unit.history_path();
+            return Err(CrashPointError::NoFrame {
+                worker: worker.clone(),
+                event: *event,
+                history,
+            });
         }
         let every_point =
             crash::plan_crash_points(suite_plan, &first_stage.plan, target, &frames, self.fault);
         let selected = plan::matching_cell_ids(&every_point, &self.filters)
-            .map_err(|problems| render_problems(&problems))?;
+            .map_err(CrashPointError::InvalidFilter)?;
         Ok(Some(every_point.keep_cells(&selected)))
     }
 }

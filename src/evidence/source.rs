@@ -3,18 +3,34 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use super::slices::SlicedHistory;
 use super::store::{is_compressed, is_large};
 use super::{History, HistoryError};
 
 /// Maps a unit id to its history file, or to the reason why that file cannot be used.
-pub(crate) type HistoryFiles = BTreeMap<String, Result<PathBuf, String>>;
+pub(crate) type HistoryFiles = BTreeMap<String, Result<PathBuf, UnusableHistory>>;
+
+/// Why the history file `name` of a saved run cannot be used.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum UnusableHistory {
+    #[error("{name} is missing or cannot be read")]
+    Missing { name: String },
+    #[error("{name} was changed after the run: its SHA-256 differs")]
+    Changed { name: String },
+    #[error("{name} is not a regular file in the output directory")]
+    NotLocal { name: String },
+    #[error("{name} is {error}")]
+    TooLarge { name: String, error: Arc<std::io::Error> },
+    #[error(transparent)]
+    Invalid(Arc<HistoryError>),
+}
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LoadError {
-    #[error("{0}")]
-    Unusable(String),
+    #[error(transparent)]
+    Unusable(UnusableHistory),
     #[error(transparent)]
     History(#[from] HistoryError),
     #[error(transparent)]
@@ -26,7 +42,7 @@ pub(crate) enum LoadError {
 /// The histories of a run.
 #[derive(Clone, Copy)]
 pub enum HistorySource<'a> {
-    Memory(&'a BTreeMap<String, Result<History, String>>),
+    Memory(&'a BTreeMap<String, Result<History, UnusableHistory>>),
     Disk(&'a HistoryFiles),
 }
 

@@ -50,15 +50,17 @@ impl BrokerSettings {
     }
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("the server setting `{CLUSTER_FILE_ENTRY}` is reserved; use --cluster")]
+pub(crate) struct ReservedSetting;
+
 /// Rejects a suite that sets the reserved entry, which would bypass [`restrict`].
-pub(crate) fn reject_reserved_setting(plan: &Plan) -> Result<(), String> {
+pub(crate) fn reject_reserved_setting(plan: &Plan) -> Result<(), ReservedSetting> {
     let topologies = plan.units.iter().map(|unit| &unit.topology);
     let mut all_settings =
         topologies.flat_map(|topology| topology.server.values().chain([&topology.database]));
     if all_settings.any(|settings| settings.contains_key(CLUSTER_FILE_ENTRY)) {
-        return Err(format!(
-            "the server setting `{CLUSTER_FILE_ENTRY}` is reserved; use --cluster"
-        ));
+        return Err(ReservedSetting);
     }
     Ok(())
 }

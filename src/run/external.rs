@@ -16,21 +16,31 @@ use crate::containers::image::ResolvedImage;
 use crate::env::EnvError;
 use crate::names::unique_names::UniqueNames;
 use crate::names::{Cause, EvidenceSource, ServerKind};
-use crate::plan::external::{EXTERNAL_SOURCE, reject_reserved_setting};
+use crate::plan::external::{EXTERNAL_SOURCE, ReservedSetting, reject_reserved_setting};
 use crate::plan::{Plan, ServerKey};
 use crate::wait::millis;
 
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum AccessError {
+    #[error(transparent)]
+    Reserved(#[from] ReservedSetting),
+    #[error("{0}; nothing was run")]
+    Connect(#[from] EnvError),
+}
+
 /// Tests access to the plan's cluster, if it has one, so that errors do not wait for any build.
 /// Returns a warning if only some scenarios lack a permission.
-pub(crate) async fn check_access(plan: &Plan, setup: &BootSetup) -> Result<Option<String>, String> {
+pub(crate) async fn check_access(
+    plan: &Plan,
+    setup: &BootSetup,
+) -> Result<Option<String>, AccessError> {
     reject_reserved_setting(plan)?;
     let cluster = plan
         .units
         .iter()
         .find_map(|unit| Some((&unit.server, unit.server.cluster_file.as_deref()?)));
     let Some((key, file)) = cluster else { return Ok(None) };
-    let connected = connect(key, file, setup).await;
-    let server = connected.map_err(|error| format!("{error}; nothing was run"))?;
+    let server = connect(key, file, setup).await?;
     if let Some(session) = server.first_node().session() {
         return Ok(session.transaction_warning().await);
     }

@@ -49,7 +49,7 @@ impl SavedRun {
             for (unit_id, _) in units {
                 let Some(Err(reason)) = part.evidence.files.get(unit_id) else { continue };
                 changed.push(match self.parts.len() {
-                    1 => reason.clone(),
+                    1 => reason.to_string(),
                     _ => format!("{}: {reason}", part.folder()),
                 });
             }

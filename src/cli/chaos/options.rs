@@ -316,7 +316,7 @@ fn parse_pair(text: &str) -> Result<(String, String), &'static str> {
     Ok((name.to_owned(), value.to_owned()))
 }
 
-fn parse_seeds(text: &str) -> Result<BTreeSet<u64>, String> {
+fn parse_seeds(text: &str) -> Result<BTreeSet<u64>, OptionError> {
     let mut seeds = BTreeSet::new();
     for part in text.split(',') {
         let ends = ["..=", "..", "-"].into_iter().find_map(|separator| part.split_once(separator));
@@ -325,14 +325,11 @@ fn parse_seeds(text: &str) -> Result<BTreeSet<u64>, String> {
             (Ok(first), Ok(last)) if first <= last => {
                 seeds.extend((first..=last).take(SEEDS_MAX + 1));
             }
-            _ => {
-                let expected = "expected numbers or ascending ranges, such as `1,5` or `1..10`";
-                return Err(String::from(expected));
-            }
+            _ => return Err(OptionError::InvalidSeeds),
         }
     }
     if seeds.len() > SEEDS_MAX {
-        return Err(format!("expected at most {SEEDS_MAX} seeds: start several runs"));
+        return Err(OptionError::TooManySeeds { max: SEEDS_MAX });
     }
     Ok(seeds)
 }

@@ -2,11 +2,12 @@
 
 use clap::Args;
 
+use crate::cli::option_error::OptionError;
 use crate::drivers::service::ServiceTest;
 use crate::names::{BrokerKind, ServerKind};
 
 /// Overrides the key of a service file.
-const NO_UPGRADE: &str = "none";
+pub(in crate::cli) const NO_UPGRADE: &str = "none";
 
 #[derive(Debug, Default, Args)]
 pub(crate) struct ServerOptions {
@@ -21,35 +22,30 @@ pub(crate) struct ServerOptions {
 }
 
 impl ServerOptions {
-    /// Fails with the message for the user.
-    pub(super) fn apply_to(&self, test: &mut ServiceTest) -> Result<(), String> {
+    pub(super) fn apply_to(&self, test: &mut ServiceTest) -> Result<(), OptionError> {
         let broker = test.service.broker;
         let nodes = self.nodes.unwrap_or(1);
         let upgrade = self.upgrade.as_deref().filter(|value| *value != NO_UPGRADE);
-        let refuse = |message: &str| Err(message.to_owned());
         if test.workspace.cluster.is_some() && (nodes > 1 || upgrade.is_some()) {
-            return refuse("--upgrade and --nodes restart their servers, so remove --cluster");
+            return Err(OptionError::RestartOnCluster);
         }
         if broker == BrokerKind::Kafka && nodes == 2 {
-            return refuse("invalid --nodes 2: Kafka needs 3 to keep its quorum without one");
+            return Err(OptionError::TwoKafkaNodes);
         }
         test.service.nodes = nodes;
         let Some(value) = upgrade else { return Ok(()) };
         if test.service.old_version.is_some() {
-            return refuse("--against cannot be combined with --upgrade: pass --upgrade none");
+            return Err(OptionError::AgainstWithUpgrade);
         }
         let servers = [broker.into(), ServerKind::Postgres].into_iter();
         let mut named = servers.filter_map(|server| {
             let old = value.strip_prefix(&format!("{server}="))?;
             (!old.is_empty()).then_some((server, old))
         });
-        let (server, old) = named.next().ok_or_else(|| {
-            format!(
-                "invalid --upgrade `{value}`: expected {broker}=VERSION, postgres=VERSION or \
-                 {NO_UPGRADE}"
-            )
-        })?;
+        let Some((server, old)) = named.next() else {
+            return Err(OptionError::MalformedUpgrade { value: value.to_owned(), broker });
+        };
         test.start_on(server, old)
-            .map_err(|problem| format!("invalid --upgrade `{value}`: {problem}"))
+            .map_err(|problem| OptionError::InvalidUpgrade { value: value.to_owned(), problem })
     }
 }

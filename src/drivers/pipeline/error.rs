@@ -2,14 +2,17 @@
 
 use std::io;
 
+use super::pins_lock::LockError;
 use crate::env::EnvError;
+use crate::run::external::AccessError;
 use crate::saved::EvidenceError;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RunError {
-    /// A mismatch under `--locked`, or a cluster that cannot be used.
-    #[error("{0}")]
-    Prerequisite(String),
+    #[error(transparent)]
+    Cluster(#[from] AccessError),
+    #[error(transparent)]
+    Lock(#[from] LockError),
     #[error(transparent)]
     Environment(#[from] EnvError),
     #[error(transparent)]

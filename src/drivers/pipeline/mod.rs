@@ -130,10 +130,10 @@ impl<'a> Runner<'a> {
         let epoch = Instant::now();
         let plan = &self.runnable.plan;
         let settings = ServerSettings::from_environment().map_err(Error::Environment)?;
-        secrets::require_variables(plan).map_err(Error::Usage)?;
+        secrets::require_variables(plan).map_err(Error::usage)?;
         programs::check_plan(plan)
-            .and_then(|()| compose::reserve_host_ports(&plan.units).map_err(|why| why.to_string()))
-            .and_then(|()| network::check_support(&plan.units).map_err(|why| why.to_string()))
+            .and_then(|()| Ok(compose::reserve_host_ports(&plan.units)?))
+            .and_then(|()| Ok(network::check_support(&plan.units)?))
             .map_err(|missing| Error::Usage(format!("{missing}; nothing was run")))?;
         let out = output_dir::claim(&self.options.out)
             .and_then(|out| out.check_writable(plan))
@@ -160,13 +160,10 @@ impl<'a> Runner<'a> {
         let engine = connect_and_clean_up(&notices, &mut cancel).await;
         if let Some(path) = &options.lock {
             let engine = engine.as_ref().map_err(EnvError::clone)?;
-            pins_lock::verify(engine, runnable, options.images, &run_lock.labels(), path)
-                .await
-                .map_err(RunError::Prerequisite)?;
+            pins_lock::verify(engine, runnable, options.images, &run_lock.labels(), path).await?;
         }
         let boot = boot_setup(options, settings, &run_lock, engine.clone(), cancel.clone());
-        let access = crate::run::external::check_access(plan, &boot).await;
-        if let Some(warning) = access.map_err(RunError::Prerequisite)? {
+        if let Some(warning) = crate::run::external::check_access(plan, &boot).await? {
             stderr::warn_once(&warning);
         }
 

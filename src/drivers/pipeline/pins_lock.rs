@@ -2,8 +2,8 @@
 //! Only `ackproof images --lock` writes it, and `run --locked` compares with it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 
@@ -16,8 +16,8 @@ use crate::env::EnvError;
 use crate::env::checkout::embedded;
 use crate::plan::{Plan, ServerKey};
 use crate::run::servers::{NO_ADDRESSES, server_spec};
-use crate::suite::parse::parse_document;
-use crate::user_file::{self, FileKind};
+use crate::suite::parse::{DocumentError, parse_document};
+use crate::user_file::{self, FileKind, ReadProblem};
 use crate::workers::build::lock_files_hash;
 use crate::workers::releases::WorkerBuildError;
 use crate::workers::resolve::resolve_client_version;
@@ -62,29 +62,63 @@ pub struct WorkerLock {
     pub lock_files: String,
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {problem}; {}", .path.display(), relock_hint(.path))]
+pub struct UnusableLock {
+    path: PathBuf,
+    problem: LockProblem,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum LockProblem {
+    #[error(transparent)]
+    Unreadable(ReadProblem),
+    #[error(transparent)]
+    Malformed(DocumentError),
+    #[error("unsupported version {0}, expected {VERSION}")]
+    UnsupportedVersion(u32),
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LockError {
+    #[error(transparent)]
+    Unusable(#[from] UnusableLock),
+    #[error(transparent)]
+    Serialize(#[from] serde_json::Error),
+    #[error("{}: {error}", .path.display())]
+    Write { path: PathBuf, error: io::Error },
+    #[error(transparent)]
+    Inspect(#[from] EnvError),
+    #[error(
+        "--locked: images or workers do not match {}:\n  {}\n{}",
+        .path.display(), .differences.join("\n  "), relock_hint(.path)
+    )]
+    Mismatch { path: PathBuf, differences: Vec<String> },
+}
+
 impl Lock {
-    pub fn read(path: &Path) -> Result<Self, String> {
-        let error = |reason: String| format!("{}: {reason}; {}", path.display(), relock_hint(path));
-        let text =
-            user_file::read_text(path, FileKind::LOCK).map_err(|e| error(e.problem.to_string()))?;
-        let lock: Self = parse_document(&text).map_err(|e| error(e.to_string()))?;
+    pub fn read(path: &Path) -> Result<Self, UnusableLock> {
+        let unusable = |problem| UnusableLock { path: path.to_owned(), problem };
+        let text = user_file::read_text(path, FileKind::LOCK)
+            .map_err(|error| unusable(LockProblem::Unreadable(error.problem)))?;
+        let lock: Self = parse_document(&text).map_err(LockProblem::Malformed).map_err(unusable)?;
         match lock.version {
             VERSION => Ok(lock),
-            version => Err(error(format!("unsupported version {version}, expected {VERSION}"))),
+            version => Err(unusable(LockProblem::UnsupportedVersion(version))),
         }
     }
 
     /// Writes these entries to the file, and keeps the entries of other pins.
-    pub(crate) fn merge_into(self, path: &Path) -> Result<(), String> {
+    pub(crate) fn merge_into(self, path: &Path) -> Result<(), LockError> {
         let mut merged = if path.exists() { Self::read(path)? } else { Self::default() };
         merged.version = VERSION;
         merged.servers.extend(self.servers);
         merged.workers.extend(self.workers);
-        let text = serde_json::to_string_pretty(&merged).map_err(|e| e.to_string())? + "\n";
+        let text = serde_json::to_string_pretty(&merged)? + "\n";
         let partial = path.with_extension("lock.partial");
         fs::write(&partial, text)
             .and_then(|()| fs::rename(&partial, path))
-            .map_err(|e| format!("{}: {e}", path.display()))
+            .map_err(|error| LockError::Write { path: path.to_owned(), error })
     }
 
     /// A message for each entry of `actual` that this lock lacks or has with another value.
@@ -183,21 +217,15 @@ pub(crate) async fn verify(
     choice: ImageChoice,
     labels: &BTreeMap<String, String>,
     path: &Path,
-) -> Result<(), String> {
+) -> Result<(), LockError> {
     let locked = Lock::read(path)?;
-    let inspected = inspect_with_images(engine, runnable, choice, labels).await;
-    let (actual, images) = inspected.map_err(|e| e.to_string())?;
+    let (actual, images) = inspect_with_images(engine, runnable, choice, labels).await?;
     let mut differences = locked.differences(&actual);
     if differences.is_empty() {
         return Ok(());
     }
     differences.extend(published_image_notes(&locked, &actual, &images));
-    let list = differences.join("\n  ");
-    Err(format!(
-        "--locked: images or workers do not match {}:\n  {list}\n{}",
-        path.display(),
-        relock_hint(path)
-    ))
+    Err(LockError::Mismatch { path: path.to_owned(), differences })
 }
 
 /// Explains the mismatches that need no changed image: the built-in lock file, and any copy of it,
@@ -292,7 +320,7 @@ mod tests {
         let inside = dir.path().join("inbox/one.yaml");
         let path = path_for(&[inside]);
         assert_eq!(path, dir.path().join(FILE_NAME));
-        assert!(Lock::read(&path).unwrap_err().contains("images --lock"));
+        assert!(Lock::read(&path).unwrap_err().to_string().contains("images --lock"));
         lock("aa", "0.39.0", "ff").merge_into(&path).unwrap();
         let mut older_kafka = lock("bb", "0.39.0", "ff");
         older_kafka.servers = BTreeMap::from([(String::from("kafka-4.1.2"), String::from("cc"))]);
@@ -300,11 +328,16 @@ mod tests {
         let both = Lock::read(&path).unwrap();
         assert_eq!((both.servers["kafka-4.3.1"].as_str(), both.servers.len()), ("aa", 2));
         fs::write(&path, r#"{"version": 9, "servers": {}, "workers": {}}"#).unwrap();
-        assert!(Lock::read(&path).unwrap_err().contains("unsupported version 9, expected 1"));
+        assert!(
+            Lock::read(&path)
+                .unwrap_err()
+                .to_string()
+                .contains("unsupported version 9, expected 1")
+        );
         let servers = r#"{"kafka-4.3.1": "aa", "kafka-4.3.1": "bb"}"#;
         let merged = format!(r#"{{"version": 1, "servers": {servers}, "workers": {{}}}}"#);
         fs::write(&path, merged).unwrap();
-        let error = Lock::read(&path).unwrap_err();
+        let error = Lock::read(&path).unwrap_err().to_string();
         assert!(error.contains("duplicate"), "{error}");
         fs::write(&path, "{").unwrap();
         assert!(Lock::read(&path).is_err() && lock("aa", "0", "f").merge_into(&path).is_err());

@@ -8,10 +8,11 @@ use crate::drivers::stderr;
 use crate::effects::postgres::migrations;
 use crate::env::search_path::can_be_found;
 use crate::plan::Plan;
+use crate::process::network::CannotClose;
 use crate::run::ProgressSender;
-use crate::run::feed::inputs;
+use crate::run::feed::inputs::{self, InputError};
 use crate::run::subjects::service::compose;
-use crate::suite::program::{ProgramSpec, read_samples_file};
+use crate::suite::program::{ProgramSpec, SamplesFileError, read_samples_file};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ProgramError {
@@ -25,25 +26,46 @@ pub(crate) enum ProgramError {
     Schema(#[from] migrations::SchemaError),
     #[error("schema file `{schema}` does not define `{name}`: check the effects table and column")]
     Undefined { schema: String, name: String },
+    #[error(transparent)]
+    Samples(#[from] SamplesFileError),
+    #[error(transparent)]
+    Input(#[from] InputError),
+}
+
+/// Why the services of a plan cannot start on this machine.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ServiceError {
+    #[error("worker `{worker}`: {problem}")]
+    Program { worker: String, problem: Box<ProgramError> },
+    #[error(transparent)]
+    Compose(#[from] compose::Refusal),
+    #[error(transparent)]
+    Network(#[from] CannotClose),
 }
 
 /// Checks every `program` of a plan. The error names the worker and the first missing file or name.
-pub(crate) fn check_plan(plan: &Plan) -> Result<(), String> {
+pub(crate) fn check_plan(plan: &Plan) -> Result<(), ServiceError> {
     let mut checked: Vec<&ProgramSpec> = Vec::new();
     for (name, worker) in plan.units.iter().flat_map(|unit| &unit.workers) {
         // Most units have the same program.
         if let Some(program) = &worker.program
             && !checked.contains(&program)
         {
-            check(program, &program.effects).map_err(|e| format!("worker `{name}`: {e}"))?;
-            let saved = program.samples_file.as_deref().map(read_samples_file).transpose();
-            let saved = saved.map_err(|e| format!("worker `{name}`: {e}"))?;
-            inputs::check(program, saved.as_ref().unwrap_or(&program.samples))
-                .map_err(|e| format!("worker `{name}`: {e}"))?;
+            check_with_inputs(program).map_err(|problem| ServiceError::Program {
+                worker: name.clone(),
+                problem: Box::new(problem),
+            })?;
             checked.push(program);
         }
     }
-    compose::stacks_of(&plan.units).map(drop).map_err(|refusal| refusal.to_string())
+    compose::stacks_of(&plan.units)?;
+    Ok(())
+}
+
+fn check_with_inputs(program: &ProgramSpec) -> Result<(), ProgramError> {
+    check(program, &program.effects)?;
+    let saved = program.samples_file.as_deref().map(read_samples_file).transpose()?;
+    Ok(inputs::check(program, saved.as_ref().unwrap_or(&program.samples))?)
 }
 
 /// Says which files of each schema are applied, and which are skipped, and what becomes of each

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::erased;
-use crate::evidence::secrets;
+use crate::evidence::secrets::{self, UnsetVariable};
 use crate::plan::Plan;
 use crate::suite::LoadedFiles;
 use crate::suite::program::{ProgramSpec, SampleMessage, read_samples_file};
@@ -170,37 +170,48 @@ pub(crate) fn restore_inputs(plan: &mut Plan, load_suites: impl FnOnce() -> Load
     true
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("{}\nnothing was run", Vec::from_iter(.0.iter().map(ToString::to_string)).join("\n"))]
+pub(crate) struct MissingVariables(Vec<UnsetVariable>);
+
 /// Refuses to run a plan whose variables are not all set.
-pub(crate) fn require_variables(plan: &Plan) -> Result<(), String> {
+pub(crate) fn require_variables(plan: &Plan) -> Result<(), MissingVariables> {
     let missing = missing_variables(plan);
-    if missing.is_empty() {
-        Ok(())
-    } else {
-        Err(format!("{}\nnothing was run", missing.join("\n")))
-    }
+    if missing.is_empty() { Ok(()) } else { Err(MissingVariables(missing)) }
 }
 
-/// A message for each variable that the plan needs and the environment lacks.
-pub(crate) fn missing_variables(plan: &Plan) -> Vec<String> {
+/// The variables that the plan needs and the environment lacks.
+pub(crate) fn missing_variables(plan: &Plan) -> Vec<UnsetVariable> {
     let mut plan = plan.clone();
     for unit in &mut plan.units {
         for worker in unit.workers.values_mut() {
             worker.options.retain(|broker, _| *broker == unit.broker);
         }
     }
-    let mut missing = BTreeSet::new();
+    let mut missing = Vec::new();
     for_each_process(&mut plan, |command, env| {
         for text in command.iter().chain(env.values()) {
             missing.extend(secrets::unresolved_references(text));
         }
     });
-    missing.into_iter().collect()
+    missing.sort_by_key(ToString::to_string);
+    missing.dedup();
+    missing
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RedactionError {
+    #[error(transparent)]
+    Serialize(serde_json::Error),
+    #[error("a pattern in {REDACTION_VARIABLE} redacts a required value: {0}; narrow it")]
+    RequiredValue(serde_json::Error),
 }
 
 /// Applies the user's redaction patterns, if there are any. `None` if the value is unchanged.
-pub(crate) fn redact<T: Serialize + DeserializeOwned>(value: &T) -> Result<Option<T>, String> {
-    let json = serde_json::to_value(value).map_err(|error| error.to_string())?;
-    secrets::redact_document(&json).map(erased::from_value::<T>).transpose().map_err(|error| {
-        format!("a pattern in {REDACTION_VARIABLE} redacts a required value: {error}; narrow it")
-    })
+pub(crate) fn redact<T: Serialize + DeserializeOwned>(
+    value: &T,
+) -> Result<Option<T>, RedactionError> {
+    let json = serde_json::to_value(value).map_err(RedactionError::Serialize)?;
+    let redacted = secrets::redact_document(&json).map(erased::from_value::<T>);
+    redacted.transpose().map_err(RedactionError::RequiredValue)
 }

@@ -41,6 +41,7 @@ use self::last_failed::LastFailed;
 pub(crate) use self::matrix::glossary;
 use self::scenarios::Scenarios;
 use self::selection::{Choice, Entry, Selection};
+pub(crate) use self::server_upgrade::UpgradeError;
 use self::server_upgrade::{PATHS_FILE, ServerUpgrade};
 use super::Error;
 use super::generated::scenario::Scenario;
@@ -183,7 +184,7 @@ impl ServiceTest {
         let plan = self.plan_unsaved(&self.workspace, &self.draft_scenarios()?)?.plan;
         // A job that only validates has no secrets.
         for missing in planning::secrets::missing_variables(&plan) {
-            stderr::warn_once(&missing);
+            stderr::warn_once(&missing.to_string());
         }
         // The files of the programs were checked when the service was described.
         compose::stacks_of(&plan.units).map(drop).map_err(PlanError::setup)

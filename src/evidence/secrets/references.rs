@@ -10,7 +10,7 @@ use super::{detect, merge_ranges, register};
 use crate::names::syntax::is_safe_name;
 
 /// A reference to a variable that the environment lacks.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("environment variable `{name}` is not set: export it to resolve `{{env:{name}}}`")]
 pub(crate) struct UnsetVariable {
     name: String,
@@ -93,11 +93,8 @@ fn lookup(name: &str) -> Result<String, UnsetVariable> {
 }
 
 /// An error for each reference that cannot be resolved.
-pub(crate) fn unresolved_references(text: &str) -> Vec<String> {
-    references(text)
-        .filter_map(|(name, _)| lookup(name).err())
-        .map(|error| error.to_string())
-        .collect()
+pub(crate) fn unresolved_references(text: &str) -> Vec<UnsetVariable> {
+    references(text).filter_map(|(name, _)| lookup(name).err()).collect()
 }
 
 /// Substitutes each `{env:NAME}`. Substituted values are not scanned for further references.

@@ -13,7 +13,7 @@ use ackproof::internals::{
     FailpointTrigger, FaultSpec, HISTORY_VERSION, History, HistorySource, Host, KillSpec,
     LeaseKind, Level, Limits, PLAN_VERSION, Pin, PinSubject, ProbeTiming, ReadKind, Role,
     RunEvidence, RunRecord, Scope, ServerKey, ServerKind, SettleStep, TopicRole, Topology, Trial,
-    Unit, UnitRole, UnitRun, Workload, judge_histories,
+    Unit, UnitRole, UnitRun, UnusableHistory, Workload, judge_histories,
 };
 use ackproof::{CellReport, Plan, RunReport};
 
@@ -29,8 +29,8 @@ pub struct RunFixture {
     pub plan: Plan,
     pub run: RunRecord,
     pub unit_histories: BTreeMap<String, HistoryBuilder>,
-    /// Histories that cannot be used, with the reason.
-    pub unreadable: BTreeMap<String, String>,
+    /// The units whose history files cannot be read.
+    pub unreadable: BTreeSet<String>,
 }
 
 impl RunFixture {
@@ -45,7 +45,7 @@ impl RunFixture {
                 (CONTROL.to_owned(), history_with_kill(CONTROL, 2)),
                 (BASELINE.to_owned(), fault_free_history(BASELINE)),
             ]),
-            unreadable: BTreeMap::new(),
+            unreadable: BTreeSet::new(),
         }
     }
 
@@ -67,14 +67,15 @@ impl RunFixture {
     }
 
     /// Each unit's sealed history, or the reason why it cannot be used.
-    pub fn sealed_histories(&self) -> BTreeMap<String, Result<History, String>> {
+    pub fn sealed_histories(&self) -> BTreeMap<String, Result<History, UnusableHistory>> {
         let mut histories = BTreeMap::new();
         for (unit, history) in &self.unit_histories {
             let sealed = history.clone().and(Event::Sealed { records: 0 });
             histories.insert(unit.clone(), Ok(sealed.build()));
         }
-        for (unit, reason) in &self.unreadable {
-            histories.insert(unit.clone(), Err(reason.clone()));
+        for unit in &self.unreadable {
+            let name = format!("{unit}.ndjson");
+            histories.insert(unit.clone(), Err(UnusableHistory::Missing { name }));
         }
         histories
     }

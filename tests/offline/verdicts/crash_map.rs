@@ -136,7 +136,7 @@ fn ack_without_a_response_is_forwarded_before_the_fault() {
 
 #[test]
 fn plan_without_a_frame_fault_cannot_be_swept() {
-    let error = plan_recording(&RunFixture::new().plan).unwrap_err();
+    let error = plan_recording(&RunFixture::new().plan).unwrap_err().to_string();
     assert!(error.contains("exactly one fault: a `frame` fault"), "{error}");
 }
 

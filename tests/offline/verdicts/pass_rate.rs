@@ -96,10 +96,10 @@ fn cell_fails_if_fewer_runs_pass_than_required() {
 #[test]
 fn run_with_invalid_evidence_prevents_a_pass_but_not_a_failure() {
     let corrupt_run_3 = |fixture: &mut RunFixture| {
-        fixture.unreadable.insert(RUN_3.to_owned(), String::from("torn"));
+        fixture.unreadable.insert(RUN_3.to_owned());
     };
     let report = judge_three_runs(1, corrupt_run_3);
-    let reason = "subject+run-3: the history cannot be used: torn";
+    let reason = "subject+run-3: the history cannot be used: subject+run-3.ndjson is missing";
     assert_outcome(&report, Outcome::Inconclusive, Some(Cause::DamagedEvidence), reason);
     let report = judge_three_runs(3, |fixture| {
         corrupt_run_3(fixture);

@@ -308,12 +308,16 @@ fn full_disk_is_inconclusive_and_is_reported_before_its_consequences() {
 
 #[test]
 fn history_must_be_complete_and_belong_to_its_unit() {
-    assert_inconclusive(Cause::DamagedEvidence, "cannot be used: torn", |fixture| {
-        fixture.unreadable.insert(SUBJECT.to_owned(), String::from("torn"));
-    });
-    assert_inconclusive(Cause::Cancelled, "was cancelled: torn", |fixture| {
+    assert_inconclusive(
+        Cause::DamagedEvidence,
+        "cannot be used: subject.ndjson is missing",
+        |fixture| {
+            fixture.unreadable.insert(SUBJECT.to_owned());
+        },
+    );
+    assert_inconclusive(Cause::Cancelled, "was cancelled: subject.ndjson is missing", |fixture| {
         fixture.run.cancelled = true;
-        fixture.unreadable.insert(SUBJECT.to_owned(), String::from("torn"));
+        fixture.unreadable.insert(SUBJECT.to_owned());
     });
     assert_inconclusive(Cause::DamagedEvidence, "history of subject is missing", |fixture| {
         fixture.unit_histories.remove(SUBJECT);

@@ -11,6 +11,7 @@ use crate::checks::state::races::free_run::Testimony;
 use crate::checks::state::races::{Lack, Schedule};
 use crate::checks::state::tests::table;
 use crate::evidence::History;
+use crate::evidence::source::UnusableHistory;
 use crate::names::event_id::event_id;
 use crate::names::setting_names::SettingNames;
 
@@ -121,7 +122,8 @@ fn an_unexplained_table_waits_for_a_deferred_or_running_overlap() {
     let mut service = Service::new(&SAGA);
     service.spec.overlaps.push(String::from("running"));
     assert_eq!(judge(&mut service, &IN_TURNS).0.lack, Some(Lack::Runs(Vec::new())));
-    service.histories.insert(String::from("running"), Err(String::from("no history yet")));
+    let missing = UnusableHistory::Missing { name: String::from("running.ndjson") };
+    service.histories.insert(String::from("running"), Err(missing));
     let (testimony, finding) = judge(&mut service, &IN_TURNS);
     assert_eq!(testimony.lack, Some(Lack::Runs(Vec::new())));
     assert_eq!(finding.result, Indeterminate);

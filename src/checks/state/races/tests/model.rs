@@ -11,7 +11,7 @@ use crate::evidence::event::checkpoint::{Checkpoint, Hold};
 use crate::evidence::event::footprint::{Footprint, Statement, TableFootprint};
 use crate::evidence::event::table::{Table, TableKind};
 use crate::evidence::event::{CallResult, CommittedWrite, Event, PlannedEvent, Process};
-use crate::evidence::source::HistorySource;
+use crate::evidence::source::{HistorySource, UnusableHistory};
 use crate::names::event_id::event_id;
 use crate::names::{CallOutcome, Operation};
 
@@ -253,7 +253,7 @@ impl Run {
 pub(super) struct Service {
     handler: Vec<Part>,
     pub(super) spec: StateSpec,
-    pub(super) histories: BTreeMap<String, Result<History, String>>,
+    pub(super) histories: BTreeMap<String, Result<History, UnusableHistory>>,
     /// Those that it has run.
     pub(super) witnesses: Vec<WitnessRun>,
     pub(super) misses_turns: bool,

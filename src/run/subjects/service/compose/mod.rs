@@ -25,7 +25,7 @@ use self::clients::{Clients, is_running_worker};
 use self::database::ProjectDatabase;
 pub(crate) use self::host::reserve_host_ports;
 use self::listeners::Listeners;
-pub(crate) use self::selection::{describe, stacks_of};
+pub(crate) use self::selection::{Refusal, describe, stacks_of};
 use self::selection::{old_service_of, stack_of};
 use self::stores::Stores;
 use self::tunnel::Tunnel;
