@@ -163,7 +163,8 @@ async fn handle(
         };
     }
     request_trace::note_call(context, &call);
-    let _pending = requests::begin_call(context, call.process.as_ref(), &call.events());
+    let _pending =
+        requests::begin_call(context.supervisor(), call.process.as_ref(), &call.events());
     let Some(call) = interaction::calls::offer(context, call).await? else { return Ok(()) };
     match chaos::http::offer(context.services(), call) {
         Some(call) => call.complete().await,

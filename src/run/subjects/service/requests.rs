@@ -2,7 +2,6 @@
 
 use crate::completion::observation::Observation;
 use crate::evidence::event::Process;
-use crate::run::context::UnitContext;
 use crate::run::supervisor_state::SupervisorState;
 
 pub(in crate::run) fn note_request(
@@ -16,11 +15,11 @@ pub(in crate::run) fn note_request(
 }
 
 /// An HTTP call, which is pending until this is dropped.
-pub(in crate::run) struct PendingCall<'a>(&'a UnitContext);
+pub(in crate::run) struct PendingCall<'a>(&'a SupervisorState);
 
 /// `None` for a call without an event, which may be an endless long poll.
 pub(in crate::run) fn begin_call<'a>(
-    context: &'a UnitContext,
+    supervisor: &'a SupervisorState,
     process: Option<&Process>,
     events: &[String],
 ) -> Option<PendingCall<'a>> {
@@ -28,14 +27,14 @@ pub(in crate::run) fn begin_call<'a>(
         return None;
     }
     if let Some(process) = process {
-        note_request(context.supervisor(), process, events);
+        note_request(supervisor, process, events);
     }
-    context.supervisor().observe(Observation::CallBegan);
-    Some(PendingCall(context))
+    supervisor.observe(Observation::CallBegan);
+    Some(PendingCall(supervisor))
 }
 
 impl Drop for PendingCall<'_> {
     fn drop(&mut self) {
-        self.0.supervisor().observe(Observation::CallEnded);
+        self.0.observe(Observation::CallEnded);
     }
 }

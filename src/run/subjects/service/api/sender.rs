@@ -175,7 +175,8 @@ async fn attempt(
     };
     let (process, stream) = wait_for(context, connect).await?;
     let event = event_id(ordinal);
-    let _pending = requests::begin_call(context, Some(&process), std::slice::from_ref(&event));
+    let _pending =
+        requests::begin_call(context.supervisor(), Some(&process), std::slice::from_ref(&event));
     if let Some(proxies) = context.proxies() {
         proxies.requests.note_working(&process);
     }

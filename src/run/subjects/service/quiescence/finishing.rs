@@ -197,8 +197,8 @@ impl<'a> Finishing<'a> {
             let is_settled = reason == Finish::Settled;
             let Outlook { mut pause, loss } =
                 if has_expected_state { Outlook::default() } else { self.outlook().await? };
-            retry_wait =
-                retry_wait.and_then(|wait| late_retries::after_write(context, wait, loss.as_ref()));
+            retry_wait = retry_wait
+                .and_then(|wait| late_retries::after_write(&context.unit, wait, loss.as_ref()));
             let has_pending_work = pause.is_some();
             if !has_pending_work && !has_resumed {
                 pause = timers::allowed_pause(context, self.references, has_expected_state).await?;
@@ -209,7 +209,9 @@ impl<'a> Finishing<'a> {
             };
             if is_settled && matches!(end, PauseEnd::Decided(Decision::Finished(_))) {
                 let quiet = self.quiet().since.span(context);
-                retry_wait = retry_wait.or_else(|| late_retries::begin(context, loss?, quiet));
+                retry_wait = retry_wait.or_else(|| {
+                    late_retries::begin(context.services(), &context.notices, loss?, quiet)
+                });
                 if let Some(wait) = &retry_wait {
                     end = self.wait_for_write(Awaited::LateRetry(wait)).await?;
                 }
@@ -463,7 +465,7 @@ impl<'a> Finishing<'a> {
         let status = context.supervisor().status();
         let decision = match awaited {
             Awaited::PendingWork(pause) => pause.decide(&status, quiet.since.span(context)),
-            Awaited::LateRetry(wait) => late_retries::decide(context, wait, &status),
+            Awaited::LateRetry(wait) => late_retries::decide(&context.unit, wait, &status),
         };
         match current_writes(context, self.spec).await {
             Ok(writes) if writes != quiet.writes => PollOutcome::Done(PauseEnd::Write),

@@ -13,7 +13,8 @@ use crate::names::Role;
 use crate::names::identity::{TRY_PROPERTY, UnitId};
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
-use crate::run::context::UnitContext;
+use crate::run::ProgressSender;
+use crate::run::subjects::service::observed::Services;
 
 /// By service. It outlasts a run, so that shrinking does not wait at each step. It does not outlast
 /// a round of `--watch`, because a late retry may be the user's fix.
@@ -36,27 +37,32 @@ fn identify_service(unit: &Unit) -> String {
 }
 
 /// `None` if the work is lost. Shows the loss at once, unless a retry is likely to resolve it.
-pub(super) fn begin(context: &UnitContext, loss: SuspectedLoss, quiet: Span) -> Option<RetryWait> {
-    let timer = with_timer(&context.unit, |timer| *timer);
-    let wait = RetryWait::begin(loss, quiet, &context.supervisor().status(), timer)?;
+pub(super) fn begin(
+    services: Services<'_>,
+    notices: &ProgressSender,
+    loss: SuspectedLoss,
+    quiet: Span,
+) -> Option<RetryWait> {
+    let timer = with_timer(services.unit, |timer| *timer);
+    let wait = RetryWait::begin(loss, quiet, &services.state.status(), timer)?;
     if !timer.has_fired {
-        let text = describe(&wait.loss, &context.unit.id);
-        let _ = context.notices.send(ProgressEvent::Note { text });
+        let text = describe(&wait.loss, &services.unit.id);
+        let _ = notices.send(ProgressEvent::Note { text });
     }
     Some(wait)
 }
 
 /// See [`RetryWait::after_write`].
 pub(super) fn after_write(
-    context: &UnitContext,
+    unit: &Unit,
     wait: RetryWait,
     remaining: Option<&SuspectedLoss>,
 ) -> Option<RetryWait> {
-    with_timer(&context.unit, |timer| wait.after_write(remaining, timer))
+    with_timer(unit, |timer| wait.after_write(remaining, timer))
 }
 
-pub(super) fn decide(context: &UnitContext, wait: &RetryWait, status: &Status) -> Decision {
-    with_timer(&context.unit, |timer| wait.decide(status, timer))
+pub(super) fn decide(unit: &Unit, wait: &RetryWait, status: &Status) -> Decision {
+    with_timer(unit, |timer| wait.decide(status, timer))
 }
 
 fn describe(loss: &SuspectedLoss, unit_id: &str) -> String {
