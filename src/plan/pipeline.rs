@@ -41,11 +41,11 @@ impl Unit {
 
     /// The setting that names the DLQ of the workload's topic.
     pub(crate) fn source_dlq(&self) -> Option<&String> {
-        self.source_programs().find_map(|program| program.dlq.as_ref())
+        self.source_services().find_map(|program| program.dlq.as_ref())
     }
 
     /// The programs whose settings describe the workload and its topic.
-    pub(crate) fn source_programs(&self) -> impl Iterator<Item = &ProgramSpec> {
+    pub(crate) fn source_services(&self) -> impl Iterator<Item = &ProgramSpec> {
         let workers = self.workers.values().filter(|worker| !worker.is_downstream());
         workers.filter_map(|worker| worker.program.as_ref())
     }

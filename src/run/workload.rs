@@ -315,7 +315,7 @@ fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
     if let Some(base64) = sample.and_then(|sample| sample.base64.as_ref()) {
         return STANDARD.decode(base64).unwrap_or_default();
     }
-    let message = unit.source_programs().find_map(|program| program.message.as_ref());
+    let message = unit.source_services().find_map(|program| program.message.as_ref());
     if let Some(template) = poison.or(sample.and_then(|sample| sample.value.as_ref())).or(message) {
         let text = fill_template(unit, template, [ordinal, id_ordinal(unit, ordinal)], key, amount);
         let text = if poison.is_some() { text } else { renewal(unit, ordinal).value(text) };
@@ -353,13 +353,13 @@ pub(super) fn has_raw_payload(unit: &Unit, ordinal: u32) -> bool {
 }
 
 fn poison_template(unit: &Unit, ordinal: u32) -> Option<&String> {
-    let template = unit.source_programs().find_map(|program| program.poison.as_ref())?;
+    let template = unit.source_services().find_map(|program| program.poison.as_ref())?;
     unit.workload.poison.contains(&ordinal).then_some(template)
 }
 
 /// The samples of the events, and the set-up messages.
 pub(super) fn samples_and_setup(unit: &Unit) -> (&[SampleMessage], &[SampleMessage]) {
-    let mut lists = unit.source_programs().map(|program| program.samples.as_slice());
+    let mut lists = unit.source_services().map(|program| program.samples.as_slice());
     let all = lists.find(|samples| !samples.is_empty()).unwrap_or_default();
     all.split_at(all.partition_point(|sample| !sample.setup))
 }

@@ -10,7 +10,7 @@ use crate::evidence::event::table::{Table, TableKind};
 use crate::names::setting_names::SettingNames;
 
 /// Why the runner found that the service cannot be tested, even if it finished its work.
-fn program_problem(history: &History) -> Option<&String> {
+fn service_problem(history: &History) -> Option<&String> {
     history.events().find_map(|event| match event {
         Event::Trouble { place, detail, .. } if place == "program" => Some(detail),
         _ => None,
@@ -34,7 +34,7 @@ impl StateSpec {
         reference: &History,
         names: SettingNames,
     ) -> Option<String> {
-        if let Some(problem) = program_problem(reference) {
+        if let Some(problem) = service_problem(reference) {
             return Some(problem.clone());
         }
         if let Some(problem) = self.unknown_name(reference, names) {

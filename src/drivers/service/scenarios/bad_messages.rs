@@ -74,7 +74,7 @@ impl Scenarios<'_> {
         let kill = held_events.find_map(|event| self.kill_before_effect(event))?;
         let title = "An event is filtered out, and a crash interrupts the one before it";
         let mut scenario = self.without_fault(FILTERED_KILLED, title);
-        self.consumer_program(&mut scenario)?.backlog = behaviour.has_group;
+        self.consumer_service(&mut scenario)?.backlog = behaviour.has_group;
         self.add_kill(&mut scenario, kill);
         Some(Candidate { is_default: !service.is_pipeline(), ..Candidate::new(scenario) })
     }

@@ -55,14 +55,14 @@ impl Scenarios<'_> {
     pub(super) fn spread_over_partitions(&self, scenario: &mut Scenario) {
         self.lengthen(scenario, BACKLOG_EVENTS);
         scenario.topology.partitions = PARTITIONS;
-        if let Some(program) = self.consumer_program(scenario) {
+        if let Some(program) = self.consumer_service(scenario) {
             program.backlog = true;
         }
     }
 
     /// The planner skips such a scenario if a second instance would need the port of the first.
     pub(super) fn with_two_instances(&self, mut scenario: Scenario) -> Scenario {
-        if let Some(program) = self.consumer_program(&mut scenario) {
+        if let Some(program) = self.consumer_service(&mut scenario) {
             program.single_instance |= self.behaviour.fixed_port.is_some();
         }
         scenario
@@ -96,7 +96,7 @@ impl Scenarios<'_> {
         WorkerSpec { publishes, ..self.service.producer_worker() }
     }
 
-    pub(super) fn consumer_program<'a>(
+    pub(super) fn consumer_service<'a>(
         &self,
         scenario: &'a mut Scenario,
     ) -> Option<&'a mut ProgramSpec> {

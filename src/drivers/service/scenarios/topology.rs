@@ -116,7 +116,7 @@ impl Scenarios<'_> {
         self.pause_before_target(&mut scenario, &[]);
         scenario.workers.entry(service.entry).and_modify(|consumer| consumer.count = 2);
         // A backlog is published only when both have joined.
-        if let Some(program) = self.consumer_program(&mut scenario) {
+        if let Some(program) = self.consumer_service(&mut scenario) {
             program.backlog = true;
         }
         Ok(vec![scenario])

@@ -20,7 +20,7 @@ pub(super) fn runs_old(services: Services<'_>, process: &Process) -> bool {
     deployment.runs_old(is_replacement)
 }
 
-pub(super) fn program_of<'a>(
+pub(super) fn service_of<'a>(
     services: Services<'_>,
     program: &'a ProgramSpec,
     process: &Process,

@@ -198,7 +198,7 @@ impl Subject for Service<'_> {
         if spec.role == Role::Redriver && is_alone {
             redriver::evict_fixed_groups(context).await;
         }
-        let version = deployment::program_of(context.services(), program, &process)?;
+        let version = deployment::service_of(context.services(), program, &process)?;
         let mut command = command::build(context, spec, &version, &process).await?;
         jvm_options::add(context.supervisor(), &context.tag, &process, &version, &mut command);
         fast_start::apply(context, &process, &version, &mut command);

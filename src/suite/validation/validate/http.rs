@@ -14,7 +14,7 @@ fn declared_endpoints(validator: &Validator) -> Vec<EndpointSpec> {
     validator.programs().flat_map(|program| program.http.iter().cloned()).collect()
 }
 
-pub(super) fn validate_program(validator: &mut Validator, route: &YamlPath, program: &ProgramSpec) {
+pub(super) fn validate_service(validator: &mut Validator, route: &YamlPath, program: &ProgramSpec) {
     let endpoints = declared_endpoints(validator);
     if let Some(name) = program.first_unknown_endpoint(&endpoints) {
         let message = format!("unknown HTTP endpoint in `{{http:{name}}}`");

@@ -23,7 +23,7 @@ pub(super) fn validate(
 ) {
     let route = worker_route.key("program");
     let has_state_check = validator.has_state_check();
-    super::http::validate_program(validator, &route, program);
+    super::http::validate_service(validator, &route, program);
     super::requests::validate(validator, &route, worker.role, program);
     let is_supported = match worker.role {
         Role::Consumer | Role::Redriver => true,

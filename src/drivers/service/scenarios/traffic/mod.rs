@@ -153,7 +153,7 @@ impl Scenarios<'_> {
         if traffic.has(TwoInstances) {
             self.add_second_api(&mut scenario, has_crash);
         }
-        if let Some(program) = self.consumer_program(&mut scenario).filter(|_| traffic.has(OnePoll))
+        if let Some(program) = self.consumer_service(&mut scenario).filter(|_| traffic.has(OnePoll))
         {
             program.backlog = self.behaviour.has_group;
         }
