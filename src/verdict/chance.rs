@@ -3,6 +3,7 @@
 
 use super::races::witnessed_spec;
 use super::state::{is_order_binding, references};
+use crate::checks::state::Histories;
 use crate::evidence::source::HistorySource;
 use crate::plan::{Cell, Plan, Unit};
 
@@ -37,5 +38,6 @@ fn may_fail_by_chance(unit: &Unit, source: HistorySource<'_>) -> Option<bool> {
     let history = source.load_whole(&unit.id)?.ok()?;
     let spec = witnessed_spec(unit, &history, source)?;
     let [first, second] = references(unit, &history, source)?;
-    Some(spec.may_fail_by_chance([&history, &first, &second], is_order_binding(unit, &history)))
+    let histories = Histories::new(&history, [&first, &second]);
+    Some(spec.may_fail_by_chance(histories, is_order_binding(unit, &history)))
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use super::{FaultReport, races};
 use crate::checks::queries::final_reads_done;
+use crate::checks::state::Histories;
 use crate::checks::state::StateSpec;
 use crate::checks::state::questions::Question;
 use crate::checks::state::risks::policy::{AllowEntry, Consequence};
@@ -244,7 +245,7 @@ fn assess(
     let [first, second] = super::state::references(unit, history, source)?;
     let run = RiskRun {
         spec,
-        histories: [history, first.as_ref(), second.as_ref()],
+        histories: Histories::new(history, [&first, &second]),
         faults: &unit.faults,
         bad_message: unit.risk_of_stop(),
         is_partitioned: unit.topology.partitions > 1,

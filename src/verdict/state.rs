@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use super::{Counts, EventAnomalies, SourcedCount, races};
 use crate::checks::caveat::Caveat;
+use crate::checks::state::Histories;
 use crate::checks::state::batching::Burst;
 use crate::checks::state::changes::StateChanges;
 use crate::checks::state::failed_requests::{Outcome, RequestRun, lacks_recovery};
@@ -137,7 +138,7 @@ fn compare_state(
         && comparison.1.open_questions.is_empty()
         && comparison.0.result == FindingResult::Indeterminate
     {
-        return spec.vanished_events([history, &first, &second]).or(Some(comparison));
+        return spec.vanished_events(Histories::new(history, references)).or(Some(comparison));
     }
     Some(comparison)
 }
@@ -172,7 +173,7 @@ pub(crate) fn learned_spec(unit: &Unit, source: HistorySource<'_>) -> Option<Sta
     }
     let is_ordered = keeps_key_order(unit, &first);
     let learned = spec.learn_from(&Burst::of(&burst, [&first, &second], is_ordered));
-    Some(learned.learn_conflicts([&burst, &first, &second]))
+    Some(learned.learn_conflicts(Histories::new(&burst, [&first, &second])))
 }
 
 /// `None` unless a request of the unit got no 2xx response.

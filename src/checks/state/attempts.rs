@@ -10,7 +10,7 @@ use super::mask::ColumnMask;
 use super::questions::{Question, would_pass_with};
 use super::races::conflicts::{has_conflict, may_count_duplicate, repetitions_in_run};
 use super::rules::Case;
-use super::{StateSpec, footprints, recorded_tables, rows};
+use super::{Histories, StateSpec, footprints, recorded_tables, rows};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::{Row, Table, TableKind};
@@ -19,7 +19,7 @@ use crate::evidence::event::table::{Row, Table, TableKind};
 /// references.
 struct Candidate<'a> {
     versions: &'a [Table; 3],
-    histories: [&'a History; 3],
+    histories: Histories<'a>,
     /// The columns that have one value while every attempt succeeds.
     constants: BTreeMap<String, Option<String>>,
     /// Whether the service was seen to react to a conflict.
@@ -42,7 +42,7 @@ pub(super) fn questions(case: &Case<'_>) -> Option<BTreeSet<Question>> {
 impl StateSpec {
     /// Takes a burst and its references. Any run can have the conflicts that the burst has, so the
     /// copy assumes their answers. It can then find other bugs, but no cell can pass.
-    pub(crate) fn learn_conflicts(&self, histories: [&History; 3]) -> Self {
+    pub(crate) fn learn_conflicts(&self, histories: Histories<'_>) -> Self {
         let mut questions = BTreeSet::new();
         if has_conflict(histories, &repetitions_in_run(histories)) {
             for versions in self.written_tables(histories) {
@@ -60,10 +60,10 @@ impl StateSpec {
     fn attempt_questions(
         &self,
         versions: &[Table; 3],
-        histories: [&History; 3],
+        histories: Histories<'_>,
         has_conflict: bool,
     ) -> Option<BTreeSet<Question>> {
-        let [history, reference, _] = histories;
+        let Histories { run: history, first: reference, .. } = histories;
         let [_, expected, _] = versions;
         // A table that is the service's only effect is what the test is about.
         let has_other_effect = recorded_tables(reference).any(|other| {
@@ -83,7 +83,7 @@ impl StateSpec {
         &self,
         versions: &[Table; 3],
         serial: Table,
-        histories: [&History; 3],
+        histories: Histories<'_>,
     ) -> Option<BTreeSet<Question>> {
         let lasting = constant_columns(&[versions[0].clone(), serial.clone(), serial]);
         let mut constants = constant_columns(versions);
@@ -141,7 +141,7 @@ impl Candidate<'_> {
 
     /// A counter that also counts a success may have counted a redelivery twice.
     fn is_retried_job(&self, owners: &BTreeSet<String>) -> bool {
-        let [run, reference, _] = self.histories;
+        let Histories { run, first: reference, .. } = self.histories;
         let label = self.versions[1].label();
         let is_queue = footprints::queue_tables(reference).contains(label.as_str());
         is_queue && owners.iter().all(|event| run.delivery_times(event).len() <= 1)
@@ -246,7 +246,7 @@ pub(super) mod tests {
         ] {
             let serial = run("", "k=a n=9", 1, has_ids);
             let burst = run("o=e-1", fund, updates, has_ids);
-            let spec = StateSpec::default().learn_conflicts([&burst, &serial, &serial]);
+            let spec = StateSpec::default().learn_conflicts(Histories::new(&burst, [&serial; 2]));
             let (finding, attribution) =
                 spec.compare(&burst, [&serial; 2], true, SettingNames::FLAGS);
             assert_eq!((finding.result, attribution.assumed_questions.len()), expected);

@@ -11,7 +11,7 @@ use super::races::sharing::Sharing;
 use super::risks::Risk;
 use super::rules::{Case, Ruling};
 use super::standstill::{Standstill, standstill};
-use super::{StateSpec, footprints, recorded_tables, rows, topics};
+use super::{Histories, StateSpec, footprints, recorded_tables, rows, topics};
 use crate::checks::queries::{is_timeout, retry_topic_backlog, source_positions};
 use crate::evidence::History;
 use crate::evidence::event::names::UsedNames;
@@ -24,7 +24,7 @@ use crate::names::event_id::ordinal_of;
 /// The bad messages of a run, and what became of the work around them.
 pub(super) struct BadMessage<'a> {
     /// The run, and then its two references.
-    histories: [&'a History; 3],
+    histories: Histories<'a>,
     /// Empty if the service may stop for another reason.
     pub(super) events: BTreeSet<String>,
     /// Set if good events may still be waiting.
@@ -70,8 +70,8 @@ impl StateSpec {
 }
 
 impl<'a> BadMessage<'a> {
-    pub(super) fn of(spec: &StateSpec, histories: [&'a History; 3]) -> Option<Self> {
-        let history = histories[0];
+    pub(super) fn of(spec: &StateSpec, histories: Histories<'a>) -> Option<Self> {
+        let history = histories.run;
         let events = spec.excuses_stop().then(|| spec.bad_events(history))?;
         let acknowledged = acknowledged_events(history);
         let with_effects = events_with_effects(history);
@@ -92,13 +92,13 @@ impl<'a> BadMessage<'a> {
         let tables: Vec<Table> = recorded_tables(history).cloned().collect();
         let waits_unseen = may_wait_unseen
             && !events.is_empty()
-            && spec.lacks_unmerged_writes(&tables, &histories[1..]);
+            && spec.lacks_unmerged_writes(&tables, &histories.references());
         let has_queue = has_internal_queue(history);
         let standstill = spec
             .standstill(history)
             .filter(|kind| has_backlog || has_queue || *kind != Standstill::Stall)
             .or(waits_unseen.then_some(Standstill::Stall));
-        let dead_lettered = spec.diverted(history, histories[1]);
+        let dead_lettered = spec.diverted(history, histories.first);
         if is_self_managed {
             unacknowledged.clear();
         }
@@ -143,7 +143,7 @@ impl<'a> BadMessage<'a> {
         let (Ok(expected), Ok(actual)) = (expected.parse::<i64>(), actual.parse::<i64>()) else {
             return false;
         };
-        let [history, ..] = self.histories;
+        let history = self.histories.run;
         let count = |events: &BTreeSet<String>| events.len() as i64;
         let sum = |events: &BTreeSet<String>| -> i64 {
             let planned = history.planned_events().filter(|one| events.contains(&one.event));
@@ -158,7 +158,7 @@ impl<'a> BadMessage<'a> {
     /// Whether a table that good events write names a bad message too. `None` if none names any
     /// event.
     fn is_stored(&self) -> Option<bool> {
-        let [run, reference, _] = self.histories;
+        let Histories { run, first: reference, .. } = self.histories;
         let is_usual = |table: &&Table| {
             recorded_tables(reference)
                 .any(|usual| usual.writes > 0 && usual.label() == table.label())
@@ -169,7 +169,7 @@ impl<'a> BadMessage<'a> {
 
     /// Whether a bad message may have taken what a good event needed, such as the last item.
     fn has_competed(&self, spec: &StateSpec) -> bool {
-        let [_, first, second] = self.histories;
+        let Histories { first, second, .. } = self.histories;
         // A suite without witness runs keeps the verdict that it had.
         spec.witness
             && self.is_stored() == Some(true)
@@ -206,7 +206,7 @@ pub(super) fn waits_behind_stop(difference: &Difference, case: &Case<'_>) -> boo
 
 pub(super) fn is_own_row(difference: &Difference, case: &Case<'_>) -> bool {
     let Some(bad) = published(case) else { return false };
-    let [_, reference, _] = bad.histories;
+    let reference = bad.histories.first;
     match &difference.change {
         _ if case.expected().writes == 0 => true,
         RowChange::Count { expected, events, .. } => {
@@ -253,7 +253,7 @@ pub(super) fn may_follow_from_acceptance(difference: &Difference, case: &Case<'_
     if !events.duplicated.is_empty() {
         return may_be_its_row;
     }
-    let [history, ..] = bad.histories;
+    let history = bad.histories.run;
     if has_amount_of_another(&difference.change, history) || bad.is_recounted(&difference.change) {
         return false;
     }

@@ -10,7 +10,7 @@ use super::comparison::Comparison;
 use super::diff::Difference;
 use super::mask::ColumnMask;
 use super::rules::Ruling;
-use super::{StateSpec, recorded_tables, rows, unfinished_reason};
+use super::{Histories, StateSpec, recorded_tables, rows, unfinished_reason};
 use crate::completion::limits::SERIAL_RUNS;
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, events_in};
@@ -82,7 +82,7 @@ impl StateSpec {
     }
 
     /// Whether a run, which its references follow, fails only by values that may be random.
-    pub(crate) fn may_fail_by_chance(&self, histories: [&History; 3], is_ordered: bool) -> bool {
+    pub(crate) fn may_fail_by_chance(&self, histories: Histories<'_>, is_ordered: bool) -> bool {
         let names = SettingNames::KEYS;
         if self.learned.testimony.race.is_some()
             || self.why_incomparable(histories, names).is_some()
@@ -129,7 +129,7 @@ mod tests {
             ("order=e-1 courier=ann cents=5,order=e-1 courier=bob cents=5", false),
             ("order=e-1 courier=bob cents=5,order=e-2 courier=ann cents=208", false),
         ] {
-            let histories = [&run(rows), &usual, &usual];
+            let histories = Histories { run: &run(rows), first: &usual, second: &usual };
             assert_eq!(
                 StateSpec::default().may_fail_by_chance(histories, true),
                 expected,

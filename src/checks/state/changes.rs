@@ -4,11 +4,11 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-use super::StateSpec;
 use super::baseline::IgnoreReason;
 use super::comparison::{Comparison, RunComparison};
 use super::incomparable::Incomparable;
 use super::rules::{Rule, RuledDifference, Ruling};
+use super::{Histories, StateSpec};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::decision::{Decision, Finish};
@@ -119,7 +119,11 @@ impl StateSpec {
         [first, second]: [&History; 2],
         is_ordered: bool,
     ) -> StateChanges {
-        let comparison = self.compare_run([history, first, second], is_ordered, SettingNames::KEYS);
+        let comparison = self.compare_run(
+            Histories::new(history, [first, second]),
+            is_ordered,
+            SettingNames::KEYS,
+        );
         let RunComparison { run, tables, ignored_tables } = comparison;
         let is_polling = |event: &Event| matches!(event, Event::StillPolling { .. });
         let has_passed_due_time = |event: &Event| {

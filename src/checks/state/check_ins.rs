@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::Histories;
 use super::footprints;
 use super::questions::Question;
 use super::rules::Case;
@@ -63,11 +64,11 @@ pub(super) fn questions(case: &Case<'_>) -> Option<BTreeSet<Question>> {
 }
 
 /// Takes a table that differs, and a run with its two references.
-pub(super) fn question(versions: &[Table; 3], histories: [&History; 3]) -> Option<Question> {
+pub(super) fn question(versions: &[Table; 3], histories: Histories<'_>) -> Option<Question> {
     let label = versions[0].label();
-    let is_check_in = !is_written_by_events(histories[1], &label)
+    let is_check_in = !is_written_by_events(histories.first, &label)
         && versions[0].kind == TableKind::Database
-        && histories.iter().any(|history| has_heartbeat(history, &label))
+        && histories.all().iter().any(|history| has_heartbeat(history, &label))
         && events_in(versions.iter()).is_empty();
     is_check_in.then_some(Question::CheckInTable(label))
 }

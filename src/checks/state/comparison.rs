@@ -13,7 +13,7 @@ use super::diff::Difference;
 use super::incomparable::Incomparable;
 use super::rules::{self, FinishedRun, RuledDifference, Ruling, RunFacts};
 use super::times::RunPeriod;
-use super::{StateSpec, order};
+use super::{Histories, StateSpec, order};
 use crate::evidence::History;
 use crate::evidence::event::table::Table;
 use crate::names::setting_names::SettingNames;
@@ -116,10 +116,10 @@ impl StateSpec {
     pub(super) fn compare_table<'a>(
         &self,
         versions: &'a [Table; 3],
-        histories: [&History; 3],
+        histories: Histories<'_>,
     ) -> Comparison<'a> {
-        let [history, ..] = histories;
-        let periods = histories.map(RunPeriod::of);
+        let history = histories.run;
+        let periods = histories.all().map(RunPeriod::of);
         let mut comparison = Comparison::new(self, Cow::Borrowed(versions), periods, history);
         let bad_message = BadMessage::of(self, histories);
         let facts = RunFacts { bad_message: bad_message.as_ref(), finished: None };
@@ -130,12 +130,12 @@ impl StateSpec {
     /// `is_ordered` is whether the run's broker promises to deliver in publish order.
     pub(super) fn compare_run<'a>(
         &self,
-        histories: [&'a History; 3],
+        histories: Histories<'a>,
         is_ordered: bool,
         names: SettingNames,
     ) -> RunComparison<'a> {
-        let [history, ..] = histories;
-        let periods = histories.map(RunPeriod::of);
+        let history = histories.run;
+        let periods = histories.all().map(RunPeriod::of);
         let mut tables = Vec::new();
         let mut ignored_tables = Vec::new();
         for versions in self.written_tables(histories) {
@@ -152,7 +152,7 @@ impl StateSpec {
             histories,
             names,
             is_same_order: order::is_same_order(histories, is_ordered),
-            dead_lettered: &self.diverted(history, histories[1]) - &self.redriven(history),
+            dead_lettered: &self.diverted(history, histories.first) - &self.redriven(history),
             stored_failures: self.stored_failures(histories),
         };
         let bad_message = BadMessage::of(self, histories);

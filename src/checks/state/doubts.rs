@@ -8,17 +8,17 @@ use super::failed_requests::sent_requests;
 use super::mask::{ColumnMask, MaskedRow};
 use super::questions::Question;
 use super::risks::Risk;
-use super::{StateSpec, has_copied_output};
-use crate::evidence::History;
+use super::{Histories, StateSpec, has_copied_output};
 use crate::evidence::event::table::{Table, TableKind};
 
 impl StateSpec {
     /// Takes a run and its two references.
-    pub(super) fn doubts(&self, histories: [&History; 3]) -> BTreeSet<Question> {
+    pub(super) fn doubts(&self, histories: Histories<'_>) -> BTreeSet<Question> {
         let mut questions = BTreeSet::new();
-        let follows_ids = sent_requests(histories[0]).next().is_some();
+        let follows_ids = sent_requests(histories.run).next().is_some();
         // Denying the risk declares that they are copies.
-        let may_need_copies = has_copied_output(histories[1]) && !self.denies(Risk::OutputCopies);
+        let may_need_copies =
+            has_copied_output(histories.first) && !self.denies(Risk::OutputCopies);
         if !follows_ids && !may_need_copies {
             return questions;
         }

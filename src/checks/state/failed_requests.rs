@@ -199,12 +199,12 @@ impl<'a> RequestRun<'a, '_> {
         let ids = self.spec.references_without(unsent)?;
         let [first, second] = ids.map(|id| self.source.load_whole(&id)?.ok());
         let references = [first?, second?];
-        let histories = [references[0].as_ref(), references[1].as_ref()];
+        let [first, second] = [references[0].as_ref(), references[1].as_ref()];
         let (finding, attribution) =
-            self.spec.compare(self.history, histories, self.is_ordered, self.names);
-        let failed_without_faults = &failed_requests(histories[0]) | &failed_requests(histories[1]);
+            self.spec.compare(self.history, [first, second], self.is_ordered, self.names);
+        let failed_without_faults = &failed_requests(first) | &failed_requests(second);
         let not_comparable = &failed_without_faults - &failed_requests(self.history);
-        let surplus = self.topic_with_surplus(histories);
+        let surplus = self.topic_with_surplus([first, second]);
         let mut outcome = Outcome { references, finding, attribution, needs_runs_without: None };
         if unsent.is_empty() {
             return Some(outcome);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::attempts::has_fault;
 use super::questions::Question;
 use super::rules::{Case, OpenTable};
-use super::{StateSpec, check_ins, footprints};
+use super::{Histories, StateSpec, check_ins, footprints};
 use crate::completion::limits::{BRIEF_REST, PAUSE_PERCENT};
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind, events_in};
@@ -40,27 +40,29 @@ impl StateSpec {
     fn unawaited_delay(
         &self,
         versions: &[Table; 3],
-        histories: [&History; 3],
+        histories: Histories<'_>,
         write_times: WriteTimes,
     ) -> Option<Duration> {
-        let [run, first, second] = [0, 1, 2].map(|index: usize| {
-            let writes_us = write_times(histories[index], &versions[index])?;
-            Timing::of(histories[index], &versions[index], writes_us)
-        });
-        let timings = [run?, first?, second?];
+        let [run, first, second] = versions;
+        let timing = |history, table| Timing::of(history, table, write_times(history, table)?);
+        let timings = [
+            timing(histories.run, run)?,
+            timing(histories.first, first)?,
+            timing(histories.second, second)?,
+        ];
         let [run, references @ ..] = &timings;
         let [actual, expected] = [versions[0].writes, versions[1].writes];
         // A probe counts only its rows.
         let may_lack_writes = actual != expected || versions[0].kind == TableKind::Probe;
         // A handler that skips the first events also begins late, but writes right after its input.
-        let fault_free = if has_fault(histories[0]) { &references[..] } else { &timings[..] };
+        let fault_free = if has_fault(histories.run) { &references[..] } else { &timings[..] };
         let may_be_deferred = expected == 0 || fault_free.iter().any(Timing::has_deferred_write);
         if !may_lack_writes || !may_be_deferred {
             return None;
         }
         let behind = if actual <= expected { run } else { &references[0] };
         // Writes of unknown time may have been prompt, and a fault may have lost the others.
-        let may_be_prompt = actual > 0 && run.writes_us.is_empty() && has_fault(histories[0]);
+        let may_be_prompt = actual > 0 && run.writes_us.is_empty() && has_fault(histories.run);
         let delay = timings.iter().filter_map(Timing::first_delay).min();
         let missed_delay = delay.filter(|delay| behind.final_wait < *delay && !may_be_prompt);
         let period = references.iter().filter_map(Timing::period).min();

@@ -26,6 +26,7 @@ mod extra_rows;
 pub(crate) mod failed_requests;
 pub(crate) mod footprints;
 pub(crate) mod heartbeats;
+mod histories;
 pub(crate) mod incomparable;
 mod kinds;
 mod late_effects;
@@ -78,6 +79,7 @@ use serde::{Deserialize, Serialize};
 use self::batching::Batching;
 use self::chance::RandomColumns;
 use self::comparison::RunComparison;
+pub(crate) use self::histories::Histories;
 use self::incomparable::Incomparable;
 use self::questions::Question;
 use self::races::Schedule;
@@ -364,7 +366,7 @@ impl StateSpec {
         is_ordered: bool,
         names: SettingNames,
     ) -> (Finding, EventAttribution) {
-        let histories = [history, references[0], references[1]];
+        let histories = Histories::new(history, references);
         let (finding, mut attribution) = match self.why_incomparable(histories, names) {
             Some(reason) => self.undecided(reason),
             None => self.conclude_with_caveats(&self.compare_run(histories, is_ordered, names)),
@@ -382,7 +384,7 @@ impl StateSpec {
         if finding.result == FindingResult::Indeterminate {
             return (finding, attribution);
         }
-        let [history, reference, _] = comparison.run.histories;
+        let Histories { run: history, first: reference, .. } = comparison.run.histories;
         match self.caveats(comparison) {
             Ok(mut caveats) => {
                 caveats.extend(self.unjudged_keys(&[reference, history]));
@@ -393,13 +395,13 @@ impl StateSpec {
         }
     }
 
-    /// Why a run, which its references follow, cannot be compared with them at all.
+    /// Why a run cannot be compared with its references at all.
     fn why_incomparable(
         &self,
-        histories: [&History; 3],
+        histories: Histories<'_>,
         names: SettingNames,
     ) -> Option<Incomparable> {
-        let [history, first, second] = histories;
+        let Histories { run: history, first, second } = histories;
         // The state of a service that has stopped where it may is as final as it will get.
         let unfinished =
             unfinished_reason(history, names).filter(|_| !self.rests_at_bad_message(history));

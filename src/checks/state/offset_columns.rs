@@ -34,7 +34,7 @@ fn increase(expected: &str, actual: &str) -> Option<u64> {
 }
 
 pub(super) fn questions(case: &Case<'_>) -> Option<BTreeSet<Question>> {
-    let [history, ..] = case.facts.finished?.histories;
+    let history = case.facts.finished?.histories.run;
     let possible_moves = 1..=count_copies(history);
     let label = case.expected().label();
     let mut questions = BTreeSet::new();

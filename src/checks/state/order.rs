@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
+use super::Histories;
 use super::changes::RowChange;
 use super::dead_letters::redriven_events;
 use super::diff::Difference;
@@ -79,10 +80,10 @@ fn are_only_replaced(differences: &[&Difference]) -> bool {
 
 /// Whether a run and its two references had to handle their events in the same order, or did.
 /// `is_promised` is whether the broker guarantees that order.
-pub(super) fn is_same_order(histories: [&History; 3], is_promised: bool) -> bool {
+pub(super) fn is_same_order(histories: Histories<'_>, is_promised: bool) -> bool {
     // A redriven event comes after all others.
-    redriven_events(histories[0]).is_empty()
-        && (is_promised || histories.into_iter().all(is_in_publish_order))
+    redriven_events(histories.run).is_empty()
+        && (is_promised || histories.all().into_iter().all(is_in_publish_order))
 }
 
 /// The topic of each event whose publish was acknowledged.

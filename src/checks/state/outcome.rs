@@ -82,7 +82,7 @@ impl StateSpec {
     /// The warnings of a comparison, and what it has left out.
     fn notes(&self, comparison: &RunComparison<'_>, judged: &[&Comparison<'_>]) -> Vec<String> {
         let RunComparison { run, tables, ignored_tables } = comparison;
-        let [history, ..] = run.histories;
+        let history = run.histories.run;
         let mut warnings = Vec::new();
         for table in tables.iter().filter(|table| !self.judges(table.expected())) {
             let listed = table.unexplained().take(MAX_WARNINGS);

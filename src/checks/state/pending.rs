@@ -10,7 +10,7 @@ use super::incomparable::Incomparable;
 use super::mask::{ColumnMask, MaskedRow};
 use super::rules::{Case, FinishedRun};
 use super::times::{RunPeriod, TimedValue};
-use super::{StateSpec, footprints, recorded_tables, rows};
+use super::{Histories, StateSpec, footprints, recorded_tables, rows};
 use crate::completion::limits::{BRIEF_REST, DUE_TIME_LIMIT, LONGEST_PAUSE};
 use crate::completion::rules::pending::{DueTime, MissingWork, Review};
 use crate::evidence::History;
@@ -217,7 +217,8 @@ fn is_duplicate(difference: &Difference) -> bool {
 
 /// The rule for a run that differs although its service was given time.
 pub(super) fn pending_job(case: &Case<'_>) -> Option<Incomparable> {
-    let FinishedRun { histories: [history, first, second], names, .. } = *case.facts.finished?;
+    let FinishedRun { histories, names, .. } = *case.facts.finished?;
+    let Histories { run: history, first, second } = histories;
     if case.all_differences().any(is_duplicate) {
         return None;
     }

@@ -6,20 +6,19 @@ use std::collections::BTreeSet;
 use super::changes::RowChange;
 use super::diff::Difference;
 use super::rules::Case;
-use super::{StateSpec, bad_message, recorded_tables, rows};
-use crate::evidence::History;
+use super::{Histories, StateSpec, bad_message, recorded_tables, rows};
 use crate::evidence::event::table::{Table, TableKind};
 
 impl StateSpec {
     /// Empty unless the scenario allows them.
-    pub(super) fn stored_failures(&self, histories: [&History; 3]) -> BTreeSet<String> {
+    pub(super) fn stored_failures(&self, histories: Histories<'_>) -> BTreeSet<String> {
         let find = || self.events_with_other_result(histories);
         self.allow_stored_failures.then(find).unwrap_or_default()
     }
 
     /// The events that have a row or message which they lack without faults.
-    pub(super) fn events_with_other_result(&self, histories: [&History; 3]) -> BTreeSet<String> {
-        let [history, ..] = histories;
+    pub(super) fn events_with_other_result(&self, histories: Histories<'_>) -> BTreeSet<String> {
+        let history = histories.run;
         let mut events = BTreeSet::new();
         for versions in self.written_tables(histories) {
             let [table, reference, _] = &versions;
@@ -44,8 +43,8 @@ impl StateSpec {
     }
 }
 
-fn is_only_for_failures(table: &Table, histories: [&History; 3]) -> bool {
-    let mut usual = recorded_tables(histories[1]).filter(|other| other.label() == table.label());
+fn is_only_for_failures(table: &Table, histories: Histories<'_>) -> bool {
+    let mut usual = recorded_tables(histories.first).filter(|other| other.label() == table.label());
     table.writes > 0 && usual.all(|other| other.writes == 0)
 }
 

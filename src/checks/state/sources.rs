@@ -9,7 +9,7 @@ use serde_json::json;
 use super::changes::TableChanges;
 use super::comparison::RunComparison;
 use super::incomparable::Incomparable;
-use super::{StateSpec, recorded_tables, rows};
+use super::{Histories, StateSpec, recorded_tables, rows};
 use crate::checks::caveat::Caveat;
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -70,10 +70,10 @@ impl StateSpec {
     /// Why a probe's output cannot be compared. The run comes first, and then its references.
     pub(super) fn unusable_probe(
         &self,
-        histories: [&History; 3],
+        histories: Histories<'_>,
         names: SettingNames,
     ) -> Option<String> {
-        for probe in self.judged_probes(histories[1]) {
+        for probe in self.judged_probes(histories.first) {
             let label = probe.label();
             if probe.writes == 0 {
                 return Some(format!(
@@ -82,7 +82,7 @@ impl StateSpec {
                 ));
             }
             // Totals that grow from run to run would be ignored as varying.
-            let versions = histories.into_iter().flat_map(recorded_tables);
+            let versions = histories.all().into_iter().flat_map(recorded_tables);
             let versions = versions.filter(|version| version.label() == label);
             let initial_states: BTreeSet<&String> =
                 versions.filter_map(|version| version.initial_state.as_ref()).collect();
@@ -103,7 +103,7 @@ impl StateSpec {
         &self,
         comparison: &RunComparison<'_>,
     ) -> Result<Vec<Caveat>, Incomparable> {
-        let [history, reference, _] = comparison.run.histories;
+        let Histories { run: history, first: reference, .. } = comparison.run.histories;
         let Some(withheld) = self.withheld.map(event_id) else {
             let mut probes = self.judged_probes(reference);
             probes.retain(|probe| !has_seen_commits(history, probe));

@@ -14,7 +14,7 @@ use crate::evidence::event::table::{TableKind, events_in};
 pub(super) fn questions(case: &Case<'_>) -> Option<BTreeSet<Question>> {
     let Case { spec, open_tables, .. } = case;
     let histories = case.facts.finished?.histories;
-    let [history, ..] = histories;
+    let history = histories.run;
     if !has_fault(history) && spec.bad_message_before.is_none() {
         return None;
     }

@@ -4,17 +4,16 @@
 use std::collections::BTreeSet;
 
 use super::bad_message::{acknowledged_events, events_with_effects};
-use super::{EventAttribution, StateSpec, recorded_tables, unfinished_reason};
+use super::{EventAttribution, Histories, StateSpec, recorded_tables, unfinished_reason};
 use crate::checks::{Finding, format_count};
-use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind, events_in};
 use crate::names::setting_names::SettingNames;
 
 impl StateSpec {
-    /// Takes a run and its two references. `None` if no event has vanished.
+    /// `None` if no event has vanished.
     pub(crate) fn vanished_events(
         &self,
-        histories: [&History; 3],
+        histories: Histories<'_>,
     ) -> Option<(Finding, EventAttribution)> {
         let has_event_rows = |table: &&Table| {
             let label = table.label();
@@ -22,10 +21,10 @@ impl StateSpec {
                 || self.learned.batching.dependences.iter().any(|(name, _)| *name == label);
             self.judges(table) && table.kind != TableKind::Dlq && !is_regrouped
         };
-        let tables = histories.into_iter().flat_map(recorded_tables).filter(has_event_rows);
+        let tables = histories.all().into_iter().flat_map(recorded_tables).filter(has_event_rows);
         let with_rows = events_in(tables);
         let mut lost = BTreeSet::new();
-        for history in histories {
+        for history in histories.all() {
             if unfinished_reason(history, SettingNames::KEYS).is_none() {
                 let without_effect = &acknowledged_events(history) - &events_with_effects(history);
                 lost.extend(without_effect.into_iter().filter(|event| with_rows.contains(event)));
@@ -51,12 +50,14 @@ impl StateSpec {
 mod tests {
     use super::super::risks::tests::{history, offset, payments};
     use super::*;
+    use crate::evidence::History;
 
     #[test]
     fn an_event_has_vanished_if_it_is_acknowledged_and_has_a_row_only_in_another_run() {
         let run = |rows, next_offset| history(2, &[payments(rows), offset(next_offset)]);
-        let lost = |runs: [&History; 3]| {
-            let (_, events) = StateSpec::default().vanished_events(runs)?;
+        let lost = |[run, first, second]: [&History; 3]| {
+            let (_, events) =
+                StateSpec::default().vanished_events(Histories { run, first, second })?;
             Some(Vec::from_iter(events.lost))
         };
         let [complete, partial] = ["o=e-0001,o=e-0002", "o=e-0001"].map(|rows| run(rows, 3));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{StateSpec, disclosure, recorded_tables, seeded};
+use super::{Histories, StateSpec, disclosure, recorded_tables, seeded};
 use crate::evidence::History;
 use crate::evidence::event::table::Table;
 
@@ -31,10 +31,10 @@ impl StateSpec {
     }
 
     /// The readable versions of each table that any of the runs wrote to.
-    pub(super) fn written_tables(&self, histories: [&History; 3]) -> Vec<[Table; 3]> {
-        let [run, first, second] = histories;
+    pub(super) fn written_tables(&self, histories: Histories<'_>) -> Vec<[Table; 3]> {
+        let Histories { run, first, second } = histories;
         let mut seen = BTreeSet::new();
-        let all_tables = histories.into_iter().flat_map(recorded_tables);
+        let all_tables = histories.all().into_iter().flat_map(recorded_tables);
         let written = all_tables.filter(|table| table.writes > 0 && seen.insert(table.label()));
         let versions = |table| self.readable_versions(&version_in(run, table), [first, second]);
         let mut tables: Vec<[Table; 3]> = written.map(versions).collect();

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use super::noise::Comparer;
 use super::sharing::polls;
 use super::{checkpoints, commits, retries, state_after};
+use crate::checks::state::Histories;
 use crate::checks::state::attempts::has_fault;
 use crate::checks::state::failed_requests::sent_requests;
 use crate::checks::state::questions::Question;
@@ -29,10 +30,10 @@ pub(in crate::checks::state) struct Repetition {
 /// Whether neither a fault nor a redelivery explains one of a run's repetitions. Its two references
 /// follow the run.
 pub(in crate::checks::state) fn has_conflict(
-    histories: [&History; 3],
+    histories: Histories<'_>,
     repetitions: &[Repetition],
 ) -> bool {
-    let run = histories[0];
+    let run = histories.run;
     let is_undisturbed = !has_fault(run)
         && run.planned_events().all(|one| count_redeliveries(histories, &one.event) == 0);
     let do_counts_suffice = !may_repeat_batches(run);
@@ -54,11 +55,11 @@ fn may_repeat_batches(run: &History) -> bool {
 
 /// In a run with a conflict: whether a row of these events may have counted a duplicate instead.
 pub(in crate::checks::state) fn may_count_duplicate(
-    histories: [&History; 3],
+    histories: Histories<'_>,
     versions: &[Table; 3],
     owners: &BTreeSet<String>,
 ) -> bool {
-    let [run, first, second] = histories;
+    let Histories { run, first, second } = histories;
     let is_redelivered = owners.iter().any(|event| count_redeliveries(histories, event) > 0);
     if !is_redelivered && !may_repeat_batches(run) {
         return false;
@@ -73,8 +74,8 @@ pub(in crate::checks::state) fn may_count_duplicate(
         || commits::compare_unnamed(run, &[first, second], &versions[1].label()).is_gt()
 }
 
-pub(in crate::checks::state) fn repetitions_in_run(histories: [&History; 3]) -> Vec<Repetition> {
-    let [run, first, second] = histories;
+pub(in crate::checks::state) fn repetitions_in_run(histories: Histories<'_>) -> Vec<Repetition> {
+    let Histories { run, first, second } = histories;
     let mut repetitions = Vec::new();
     for sent in statements(run) {
         let serial = [first, second]
@@ -129,12 +130,12 @@ fn statements(history: &History) -> impl Iterator<Item = &ObservedInteraction> {
 }
 
 /// How many more messages or requests had this event in a run than in its first reference.
-fn count_redeliveries(histories: [&History; 3], event: &str) -> usize {
+fn count_redeliveries(histories: Histories<'_>, event: &str) -> usize {
     let count = |history: &History| {
         let requests = sent_requests(history).filter(|request| request.event == event);
         history.delivery_times(event).len() + requests.count()
     };
-    count(histories[0]).saturating_sub(count(histories[1]).max(1))
+    count(histories.run).saturating_sub(count(histories.first).max(1))
 }
 
 /// `None` if anything else differs from the witness after this step.
@@ -144,7 +145,7 @@ pub(super) fn questions(
     step: usize,
 ) -> Option<BTreeSet<Question>> {
     let histories = comparer.histories();
-    let [history, first, second] = histories;
+    let Histories { run: history, first, second } = histories;
     let checkpoint = checkpoints(history).get(step).copied()?;
     let repetitions = repetitions_in_step(checkpoint, [first, second]);
     if !checkpoint.is_overlapped() || !has_conflict(histories, &repetitions) {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Lack, Schedule, Witnesses, checkpoints, final_state, publish_order, state_after};
 use crate::checks::finding::MAX_LISTED;
+use crate::checks::state::Histories;
 use crate::checks::state::changes::RowChange;
 use crate::checks::state::diff::Difference;
 use crate::checks::state::incomparable::Incomparable;
@@ -186,9 +187,8 @@ impl<'a> Comparer<'a> {
         tables
     }
 
-    /// The judged run, and then its references.
-    pub(super) fn histories(&self) -> [&'a History; 3] {
-        [self.history, self.references[0], self.references[1]]
+    pub(super) fn histories(&self) -> Histories<'a> {
+        Histories::new(self.history, self.references)
     }
 
     /// An error if a table cannot be compared.

@@ -4,14 +4,15 @@
 use std::ops::Range;
 
 use super::commits::commits;
+use crate::checks::state::Histories;
 use crate::evidence::History;
 use crate::evidence::event::trace::{RequestTarget, TracedAction, TracedRequest};
 use crate::evidence::event::{Event, Process};
 
 /// Whether a process repeated a statement on its way to the event's commit, and the event still
-/// took effect only once. Takes a run and its two references.
-pub(super) fn is_retried(histories: [&History; 3], event: &str) -> bool {
-    let [run, first, second] = histories;
+/// took effect only once.
+pub(super) fn is_retried(histories: Histories<'_>, event: &str) -> bool {
+    let Histories { run, first, second } = histories;
     let Some(committed_us) = commit_times(run, event).into_iter().max() else { return false };
     if has_further_commit(histories, event) {
         return false;
@@ -33,8 +34,8 @@ pub(super) fn is_retried(histories: [&History; 3], event: &str) -> bool {
     })
 }
 
-pub(super) fn has_further_commit(histories: [&History; 3], event: &str) -> bool {
-    let [actual, first, second] = histories.map(|history| commit_times(history, event).len());
+pub(super) fn has_further_commit(histories: Histories<'_>, event: &str) -> bool {
+    let [actual, first, second] = histories.all().map(|history| commit_times(history, event).len());
     actual > first.max(second)
 }
 

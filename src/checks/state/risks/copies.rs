@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use super::{Assessment, Evidence, RiskRun};
 use crate::checks::queries::source_positions;
+use crate::checks::state::Histories;
 use crate::checks::state::dead_letters::redriven_events;
 use crate::checks::state::diff::always_has_copies;
 use crate::checks::state::failed_requests::sent_requests;
@@ -24,7 +25,7 @@ pub(super) fn assess(run: &RiskRun<'_>) -> Vec<Assessment> {
 }
 
 fn assess_topic(run: &RiskRun<'_>, versions: &[Table; 3]) -> Assessment {
-    let [history, reference, _] = run.histories;
+    let Histories { run: history, first: reference, .. } = run.histories;
     if always_has_copies([&versions[1], &versions[2]]) && repeated_inputs(reference).is_empty() {
         return Assessment::Observed(Evidence::AlwaysCopied { topic: versions[1].label() });
     }

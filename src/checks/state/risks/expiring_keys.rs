@@ -14,7 +14,7 @@ pub(super) fn assess(run: &RiskRun<'_>) -> Vec<Assessment> {
             && spec.tables.is_empty()
             && !spec.ignores(table)
     };
-    let has_cache = histories.into_iter().flat_map(recorded_tables).any(is_assumed_cache);
+    let has_cache = histories.all().into_iter().flat_map(recorded_tables).any(is_assumed_cache);
     if !has_cache || !spec.defaults.contains(Risk::ExpiringKeys) {
         return Vec::new();
     }
@@ -40,6 +40,7 @@ mod tests {
     use super::super::policy::Defaults;
     use super::super::tests::history;
     use super::*;
+    use crate::checks::state::Histories;
     use crate::checks::state::StateSpec;
     use crate::checks::state::tests::table;
 
@@ -50,7 +51,7 @@ mod tests {
         });
         let run = RiskRun {
             spec,
-            histories: [&run, &serial, &serial],
+            histories: Histories::new(&run, [&serial; 2]),
             faults: &[],
             bad_message: None,
             is_partitioned: false,

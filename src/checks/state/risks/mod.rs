@@ -24,6 +24,7 @@ use super::bad_message::BadMessage;
 use super::batching::Dependence;
 use super::kinds::kinds;
 use super::standstill::Standstill;
+use crate::checks::state::Histories;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::names::UsedNames;
@@ -121,8 +122,7 @@ impl Assessment {
 /// A run whose faults are confirmed, with the parts of its plan that risks depend on.
 pub(crate) struct RiskRun<'a> {
     pub(crate) spec: &'a StateSpec,
-    /// The run, and then its two references.
-    pub(crate) histories: [&'a History; 3],
+    pub(crate) histories: Histories<'a>,
     pub(crate) faults: &'a [FaultSpec],
     /// The risk that it shows if the service stops.
     pub(crate) bad_message: Option<Risk>,
@@ -146,26 +146,26 @@ impl RiskRun<'_> {
             | Risk::ExpiredOffset
             | Risk::RefusedFetch => self.assess_bad_message(risk),
             Risk::SlowHandler => Assessment::strongest(
-                faults.filter_map(|fault| waiting::slow_handler(fault, self.histories[0])),
+                faults.filter_map(|fault| waiting::slow_handler(fault, self.histories.run)),
             ),
             // A plan without a burst is from a release without this risk, and keeps its report.
             Risk::IdleExit if self.spec.burst.is_none() => Assessment::NoEvidence,
             Risk::IdleExit if self.has_idle_gap && self.faults.is_empty() => {
-                waiting::idle_exit(self.histories[0])
+                waiting::idle_exit(self.histories.run)
             }
             Risk::IdleExit | Risk::Interleaving => Assessment::NoEvidence,
             Risk::BlockingRetry => Assessment::strongest(
                 faults.filter_map(|fault| waiting::blocking_retry(fault, self.histories)),
             ),
             Risk::NoTimeout => Assessment::strongest(
-                faults.filter_map(|fault| waiting::no_timeout(fault, self.histories[0])),
+                faults.filter_map(|fault| waiting::no_timeout(fault, self.histories.run)),
             ),
             Risk::Reordering | Risk::OutputCopies if self.disturbs_input => Assessment::NoEvidence,
             Risk::Reordering if self.faults.is_empty() => Assessment::NoEvidence,
             Risk::Reordering => reordering::assess(self),
             Risk::OutputCopies => return copies::assess(self),
-            Risk::Coalescing => return assess_coalescing(self.spec, self.histories[0]),
-            Risk::ChangedBody => return assess_bodies(self.spec, self.histories[0]),
+            Risk::Coalescing => return assess_coalescing(self.spec, self.histories.run),
+            Risk::ChangedBody => return assess_bodies(self.spec, self.histories.run),
             Risk::ExpiringKeys => return expiring_keys::assess(self),
             // The serial runs show these risks, and a scenario passes only if they do.
             Risk::RefusedWrite | Risk::CrashLoss | Risk::NoEffect => Assessment::Absent,
@@ -173,7 +173,7 @@ impl RiskRun<'_> {
             _ if !self.faults.is_empty() || self.bad_message.is_some() => Assessment::NoEvidence,
             Risk::ReadUncommitted | Risk::StartLatest | Risk::LeaderAck => {
                 // Only the run itself can have a redriver.
-                let histories = self.histories.into_iter().take(2);
+                let histories = [self.histories.run, self.histories.first].into_iter();
                 Assessment::strongest(histories.map(|history| settings::assess(risk, history)))
             }
         };
@@ -197,7 +197,7 @@ impl RiskRun<'_> {
             let waiting = waiting.unwrap_or(bad.events);
             return Assessment::Observed(Evidence::Stopped { standstill, waiting });
         }
-        let published = self.histories[0].published_positions();
+        let published = self.histories.run.published_positions();
         let is_published = bad.events.iter().all(|event| published.contains_key(event));
         if !is_published || unfinished.is_some() || !bad.dead_lettered.is_empty() {
             return Assessment::NoEvidence;
@@ -217,7 +217,7 @@ impl RiskRun<'_> {
         let may_have_copy = |[table, reference, _]: &[Table; 3]| {
             table.writes > reference.writes && (is_dlq(table) || reference.writes == 0)
         };
-        super::recorded_tables(self.histories[0]).any(is_dlq)
+        super::recorded_tables(self.histories.run).any(is_dlq)
             && !self.spec.written_tables(self.histories).iter().any(may_have_copy)
     }
 }

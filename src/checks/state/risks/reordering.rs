@@ -22,7 +22,7 @@ type Ranks = BTreeMap<String, u64>;
 
 pub(super) fn assess(run: &RiskRun<'_>) -> Assessment {
     let sequences = events_by_key(run);
-    let [actual, first, second] = run.histories.map(|history| ranks_by_place(run, history));
+    let [actual, first, second] = run.histories.all().map(|history| ranks_by_place(run, history));
     let assessments = actual.iter().filter_map(|(place, ranks)| {
         let references = [first.get(place)?, second.get(place)?];
         let is_ranked = |event: &&str| {
@@ -36,7 +36,7 @@ pub(super) fn assess(run: &RiskRun<'_>) -> Assessment {
         // A service that reorders without faults has no order to keep.
         let is_unordered = references.iter().any(|ranks| first_swapped(&pairs, ranks).is_some());
         // Nor does it have to restore an order that the broker did not deliver.
-        let delivered_us = |event: &str| run.histories[0].delivery_times(event).first().copied();
+        let delivered_us = |event: &str| run.histories.run.delivery_times(event).first().copied();
         pairs.retain(|(earlier, later)| delivered_us(earlier) <= delivered_us(later));
         if is_unordered || pairs.is_empty() {
             return None;
@@ -59,7 +59,7 @@ fn first_swapped<'a>(pairs: &[(&'a str, &'a str)], ranks: &Ranks) -> Option<(&'a
 /// The events of each input topic and key, in order. A dead letter has left that order, so it
 /// counts only if its redrive has changed the result, as by overwriting a newer value.
 fn events_by_key<'a>(run: &RiskRun<'a>) -> Vec<Vec<&'a str>> {
-    let [history, ..] = run.histories;
+    let history = run.histories.run;
     let redriven = redriven_events(history);
     let dead_letters = if run.spec.learned.testimony.depends_on_order() {
         &dlq_events(recorded_tables(history)) - &redriven

@@ -103,12 +103,12 @@ fn shows_with(
     risk: Risk,
     spec: &StateSpec,
     fault: Value,
-    histories: [&History; 3],
+    [run, first, second]: [&History; 3],
 ) -> Option<bool> {
     let faults: [FaultSpec; 1] = [serde_json::from_value(fault).expect("a fault")];
     let run = RiskRun {
         spec,
-        histories,
+        histories: Histories { run, first, second },
         faults: &faults,
         bad_message: Some(risk),
         is_partitioned: false,
@@ -280,7 +280,7 @@ fn a_plan_of_an_older_release_gets_no_idle_exit() {
     let assess = |burst: Option<&str>| {
         let run = RiskRun {
             spec: &StateSpec { burst: burst.map(String::from), ..StateSpec::default() },
-            histories: [&history; 3],
+            histories: Histories::new(&history, [&history; 2]),
             faults: &[],
             bad_message: None,
             is_partitioned: false,
@@ -316,7 +316,7 @@ fn a_setting_is_a_risk_if_a_service_has_only_its_risky_value() {
 fn without_fault(risk: Risk, spec: &StateSpec, run: &History, serial: &History) -> Assessment {
     let run = RiskRun {
         spec,
-        histories: [run, serial, serial],
+        histories: Histories::new(run, [serial; 2]),
         faults: &[],
         bad_message: None,
         is_partitioned: false,

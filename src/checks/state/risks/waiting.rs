@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::{Assessment, Evidence};
+use crate::checks::state::Histories;
 use crate::completion::limits::REACTION;
 use crate::evidence::History;
 use crate::evidence::event::trace::TracedAction;
@@ -64,8 +65,9 @@ pub(super) fn slow_handler(fault: &InteractionFault, history: &History) -> Optio
 /// Observed if other keys had work throughout the second half of the errors, and finished none.
 pub(super) fn blocking_retry(
     fault: &InteractionFault,
-    [history, reference, _]: [&History; 3],
+    histories: Histories<'_>,
 ) -> Option<Assessment> {
+    let Histories { run: history, first: reference, .. } = histories;
     let event = event_id(fault.event?);
     let period = failing_period(fault, &event, history)?;
     let lasted_us = period.end.saturating_sub(period.start);

@@ -21,7 +21,7 @@ use super::bad_message::BadMessage;
 use super::diff::Difference;
 use super::incomparable::Incomparable;
 use super::questions::Question;
-use crate::evidence::History;
+use crate::checks::state::Histories;
 use crate::evidence::event::table::Table;
 use crate::names::setting_names::SettingNames;
 
@@ -75,8 +75,7 @@ pub(super) struct RunFacts<'a> {
 }
 
 pub(super) struct FinishedRun<'a> {
-    /// The run, and then its two references.
-    pub(super) histories: [&'a History; 3],
+    pub(super) histories: Histories<'a>,
     pub(super) names: SettingNames,
     /// Whether all three had to handle their events in the same order, or did.
     pub(super) is_same_order: bool,
