@@ -51,8 +51,6 @@ pub(crate) use filter::matching_cell_ids;
 use jiff::civil::Date;
 pub use request::Request;
 pub(crate) use request::{SubjectMode, profile_scenario_ids, unused_pin_overrides};
-#[cfg(test)]
-use role::UnitRole as UnitKind;
 pub use role::{PairMember, UnitRole};
 use serde::{Deserialize, Serialize};
 pub use server_key::ServerKey;

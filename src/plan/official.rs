@@ -137,7 +137,7 @@ mod tests {
     use crate::plan::conformance::{ConformanceProfile, optional_features};
     use crate::plan::fingerprint::{PassCriteria, unit_hashes};
     use crate::plan::unit::{UnitTarget, build_unit};
-    use crate::plan::{ClientPin, UnitKind};
+    use crate::plan::{ClientPin, UnitRole};
     use crate::suite::client_libraries::ClientLibraries;
     use crate::suite::control_spec::ControlSpec;
     use crate::suite::effective_scenario::EffectiveScenario;
@@ -171,15 +171,15 @@ mod tests {
         let library = &target.client.library;
         let mut variant =
             EffectiveScenario::from_scenario(spec).with_client_options(target.broker, |_| library);
-        let mut kind = UnitKind::Subject;
+        let mut role = UnitRole::Subject;
         if let Some(control) = control {
             variant = variant
                 .with_overrides(&control.change)
                 .with_client_options(target.broker, |_| library);
-            kind = UnitKind::Control(control.id.clone());
+            role = UnitRole::Control(control.id.clone());
         }
         let repeat = spec.repeat.map(|repeat| (repeat.runs as usize, repeat.at_least));
-        let unit = build_unit(String::new(), kind, target, 0, variant, &scenario.fixed_parts);
+        let unit = build_unit(String::new(), role, target, 0, variant, &scenario.fixed_parts);
         unit_hashes(&unit, PassCriteria { hazard: spec.hazard, repeat }).join(" ")
     }
 
