@@ -12,7 +12,7 @@ use crate::drivers::pipeline::directory_lock::DirectoryLock;
 use crate::drivers::pipeline::output_files;
 use crate::names::{Outcome, serialized_name};
 use crate::reports::conformance::coverage::Coverage;
-use crate::reports::conformance::file::{ConformanceFile, ParseError, comparison_table};
+use crate::reports::conformance::file::{ParseError, comparison_table};
 use crate::reports::conformance::profile_result::ProfileResult;
 use crate::reports::conformance::standings::{Assessment, Standing};
 use crate::reports::conformance::{
@@ -22,7 +22,7 @@ use crate::reports::html::conformance::{CONFORMANCE_PAGE, ConformancePage};
 use crate::reports::{checksum, write_atomically};
 use crate::saved::EvidenceError;
 use crate::saved::parts::{SavedRun, fingerprints};
-use crate::suite::parse::{DocumentError, SerializeError, parse_document};
+use crate::suite::parse::{DocumentError, SerializeError, parse_document, to_yaml};
 use crate::user_file::{self, FileKind, ReadError};
 use crate::verdict::RunReport;
 
@@ -113,7 +113,7 @@ fn write_conformance(dir: &Path, implementation_file: &Path) -> Result<String, R
     let plans = run.parts.iter().map(|part| &part.evidence.plan).collect();
     let page = ConformancePage { file: &file, report: &run.report, assessment: &assessment, plans };
     let page = checksum::append(page.render(), &run.report.run.root_hash);
-    let documents = [(CONFORMANCE_FILE, file.to_yaml()?), (CONFORMANCE_PAGE, page)];
+    let documents = [(CONFORMANCE_FILE, to_yaml(&file)?), (CONFORMANCE_PAGE, page)];
     for (name, text) in &documents {
         output_files::check_writable(dir, name)
             .and_then(|()| write_atomically(dir, name, text))
@@ -122,7 +122,7 @@ fn write_conformance(dir: &Path, implementation_file: &Path) -> Result<String, R
     // A conformance profile covers only a part of each level, so their results say nothing new.
     let mut lines = if file.profile_results.is_empty() { level_summary(&file) } else { Vec::new() };
     for (subject, result) in &file.profile_results {
-        lines.extend(profile_summary(&file.results.run.profile, subject, result));
+        lines.extend(profile_summary(&file.run.profile, subject, result));
     }
     lines.extend(failures(&run.report, &assessment));
     lines.extend(documents.map(|(name, _)| format!("wrote {}", dir.join(name).display())));
@@ -159,15 +159,15 @@ fn one_line(text: &str) -> String {
     text.escape_debug().to_string()
 }
 
-fn level_summary(file: &ConformanceFile) -> Vec<String> {
+fn level_summary(file: &Conformance) -> Vec<String> {
     let mut lines = Vec::new();
-    for (name, level) in &file.results.levels {
+    for (name, level) in &file.levels {
         let LevelCounts { passed, failed, skipped, unsupported } = level.counts;
         let cells = format_count((passed + failed + skipped + unsupported) as u64, "cell");
         let result = serialized_name(&level.result);
         lines.push(format!("{name}: {result}, {passed} of {cells} passed"));
     }
-    lines.extend(file.results.run.partial.iter().map(|reason| format!("partial: {reason}")));
+    lines.extend(file.run.partial.iter().map(|reason| format!("partial: {reason}")));
     lines.extend(file.coverage.iter().flat_map(coverage_gaps));
     lines
 }
@@ -196,24 +196,24 @@ pub fn conformance_results(
     implementation: Implementation,
 ) -> Result<Conformance, EvidenceError> {
     let run = SavedRun::load(dir)?;
-    Ok(conformance_file(&run, report, implementation).results)
+    Ok(conformance_file(&run, report, implementation))
 }
 
 pub(super) fn conformance_file(
     run: &SavedRun,
     report: &RunReport,
     implementation: Implementation,
-) -> ConformanceFile {
+) -> Conformance {
     let scenarios = fingerprints(run.parts.iter().map(|part| &part.evidence.plan));
     let revision = run.oldest_revision();
-    ConformanceFile::from_report(report, &scenarios, &run.plan_sha256(), revision, implementation)
+    Conformance::from_report(report, &scenarios, &run.plan_sha256(), revision, implementation)
 }
 
 fn compare_documents(paths: &[PathBuf]) -> Result<String, ReportError> {
     let mut documents = Vec::new();
     for path in paths {
         let text = user_file::read_text(path, FileKind::CONFORMANCE)?;
-        let file = ConformanceFile::parse(&text)
+        let file = Conformance::parse(&text)
             .map_err(|error| ReportError::InvalidDocument(path.clone(), error))?;
         documents.push(file);
     }

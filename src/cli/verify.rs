@@ -12,14 +12,14 @@ use self::rejudge::{Differences, RejudgedRun};
 use super::exit;
 use super::output::{self, format_list};
 use crate::drivers::pipeline::output_dir;
-use crate::reports::conformance::CONFORMANCE_FILE;
-use crate::reports::conformance::file::{ConformanceFile, ParseError};
+use crate::reports::conformance::file::ParseError;
+use crate::reports::conformance::{CONFORMANCE_FILE, Conformance};
 use crate::reports::json::{self, Document};
 use crate::reports::{JSON_FILE, early_end_reason};
 use crate::saved::limit::SizeLimit;
 use crate::saved::parts::SavedRun;
 use crate::saved::{EvidenceError, parse_versioned};
-use crate::suite::parse::SerializeError;
+use crate::suite::parse::{SerializeError, to_yaml};
 use crate::verdict::{REPORT_VERSION, REVISION};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -123,7 +123,7 @@ pub(super) struct StoredDocument {
 
 enum Content {
     Report(Box<Document>),
-    Conformance(Box<ConformanceFile>),
+    Conformance(Box<Conformance>),
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -147,8 +147,8 @@ impl StoredDocument {
             SizeLimit::REPORT.read_json_text(path)?
         };
         let (canonical, content) = if is_yaml {
-            let file = ConformanceFile::parse(&text)?;
-            (file.to_yaml()?, Content::Conformance(Box::new(file)))
+            let file = Conformance::parse(&text)?;
+            (to_yaml(&file)?, Content::Conformance(Box::new(file)))
         } else {
             let report: Document = parse_versioned(path, &text, REPORT_VERSION)?;
             let canonical = json::to_pretty_string(&report)?;

@@ -11,11 +11,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use self::coverage::Coverage;
+use self::profile_result::ProfileResults;
+use self::standings::{Assessment, Standings};
 use super::{markdown, text};
 use crate::names::identity::CellId;
 use crate::names::{Level, Outcome, serialized_name};
 use crate::plan::conformance::ConformanceProfile;
 use crate::plan::external;
+use crate::plan::fingerprint::Fingerprints;
 use crate::suite::vocabulary::CONTRACT_VERSION;
 use crate::verdict::command::shell_line;
 use crate::verdict::{CellReport, KnownReport, RateReport, RunReport};
@@ -47,6 +51,18 @@ pub struct Conformance {
     /// Pass rates of repeated scenarios, by cell.
     pub(crate) rates: BTreeMap<String, RateReport>,
     pub evidence: Evidence,
+    /// Absent in documents of revision 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub(crate) coverage: Option<Coverage>,
+    /// Empty, and absent in the file, unless the run used a conformance profile.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(skip)]
+    pub(crate) profile_results: ProfileResults,
+    /// Absent in documents before revision 7.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub(crate) standings: Option<Standings>,
 }
 
 /// The implementation under test, as described by its maintainer.
@@ -149,12 +165,15 @@ impl Implementation {
 }
 
 impl Conformance {
-    /// The results of the cells that ran, regardless of the official scenario set.
-    fn without_coverage(
+    /// `revision` selects the official scenario set of a run that used other suites.
+    pub(crate) fn from_report(
         report: &RunReport,
+        tested: &Fingerprints,
         plan_sha256: &str,
+        revision: u32,
         implementation: Implementation,
     ) -> Self {
+        let coverage = Coverage::measure(report, Some(tested), revision);
         let partial = partial_reasons(report);
         let mut cells_by_level: BTreeMap<Level, Vec<&CellReport>> = BTreeMap::new();
         for cell in &report.cells {
@@ -164,7 +183,7 @@ impl Conformance {
         let passed = cells().filter(|cell| cell.outcome == Outcome::Pass);
         let histories = cells().flat_map(|cell| &cell.histories);
         let run = &report.run;
-        Self {
+        let mut document = Self {
             version: CONFORMANCE_VERSION,
             implementation,
             run: TestedRun {
@@ -193,7 +212,12 @@ impl Conformance {
                 root_hash: run.root_hash.clone(),
                 histories: histories.map(|file| (file.path.clone(), file.sha256.clone())).collect(),
             },
-        }
+            coverage: None,
+            profile_results: profile_result::judge(report, &coverage.unofficial, revision),
+            standings: Some(Assessment::of(report, &coverage.unofficial, revision).standings()),
+        };
+        coverage.apply(report, &mut document);
+        Self { coverage: Some(coverage), ..document }
     }
 }
 

@@ -7,7 +7,6 @@ use serde_json::Value;
 use super::fields;
 use super::rejudge::{Differences, RejudgedRun};
 use crate::cli::report::conformance_file;
-use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::conformance::{Conformance, LevelCounts, LevelResult};
 use crate::saved::digests::{ListedCells, cells_of_conformance, cells_of_report, outcomes_digest};
 
@@ -17,16 +16,16 @@ const IDENTITIES: [&str; 5] = ["version", "run", "versions", "contract", "eviden
 /// The sections that the format has gained, each with the first revision that has it.
 const LATER_SECTIONS: [(&str, u32); 2] = [("coverage", 2), ("standings", 7)];
 
-pub(super) fn check(stored: &ConformanceFile, rejudged: &RejudgedRun) -> Differences {
+pub(super) fn check(stored: &Conformance, rejudged: &RejudgedRun) -> Differences {
     let run = &rejudged.run;
-    let current = conformance_file(run, &run.report, stored.results.implementation.clone());
+    let current = conformance_file(run, &run.report, stored.implementation.clone());
     let edits = fields::differences(&stored.to_json(), &current.to_json());
     if edits.is_empty() || !rejudged.is_older_revision() {
         return Differences { edits, results: Vec::new() };
     }
     let mut differences = compare_older_sections(stored, &current, run.oldest_revision());
-    differences.edits.extend(wrong_totals(&stored.results));
-    let stored_cells = cells_of_conformance(&stored.results);
+    differences.edits.extend(wrong_totals(stored));
+    let stored_cells = cells_of_conformance(stored);
     let current_cells = cells_of_report(&run.report);
     if stored_cells == current_cells {
         if differences.is_empty() && rejudged.has_current_wording() {
@@ -56,14 +55,14 @@ fn have_same_ids(first: &ListedCells<'_>, second: &ListedCells<'_>) -> bool {
 
 /// Compares the documents without their wording.
 fn compare_older_sections(
-    stored: &ConformanceFile,
-    current: &ConformanceFile,
+    stored: &Conformance,
+    current: &Conformance,
     revision: u32,
 ) -> Differences {
     let mut differences = Differences::default();
     // The number of reasons is no result, as long as the document does not claim more than it may.
-    let reasons = &current.results.run.partial;
-    if stored.results.run.partial.len() < reasons.len() {
+    let reasons = &current.run.partial;
+    if stored.run.partial.len() < reasons.len() {
         differences.results.push(format!("run.partial: is now {}", reasons.join("; ")));
     }
     let [stored, current] = [stored, current].map(comparable);
@@ -83,7 +82,7 @@ fn compare_older_sections(
 }
 
 /// The document without its generated text, and without the quoting of its command.
-fn comparable(file: &ConformanceFile) -> Value {
+fn comparable(file: &Conformance) -> Value {
     let mut document = fields::CONFORMANCE.strip(file.to_json());
     document["run"]["partial"] = Value::Null;
     let unquote = |command: &mut String| command.retain(|c| !matches!(c, '\'' | '\\'));
@@ -121,19 +120,18 @@ mod tests {
     fn a_changed_rule_lists_its_cell_and_does_not_excuse_a_total() {
         let (mut rejudged, text) = sealed_run("pass", "conformance.yaml");
         change_rule(&mut rejudged);
-        let Differences { edits, results } =
-            check(&ConformanceFile::parse(&text).unwrap(), &rejudged);
+        let Differences { edits, results } = check(&Conformance::parse(&text).unwrap(), &rejudged);
         assert_eq!((edits.len(), results.len()), (0, 1), "{edits:?}");
         assert!(results[0].contains("was passed, is now skipped"), "{results:?}");
-        let edited = ConformanceFile::parse(&text.replace("passed: 11", "passed: 12")).unwrap();
+        let edited = Conformance::parse(&text.replace("passed: 11", "passed: 12")).unwrap();
         assert_eq!(check(&edited, &rejudged).edits.len(), 1);
     }
 
     #[test]
     fn only_the_digest_shows_that_an_outcome_was_edited_with_its_totals() {
         let (mut rejudged, text) = sealed_run("pass", "conformance.yaml");
-        let mut edited = ConformanceFile::parse(&text).unwrap();
-        let level = edited.results.levels.values_mut().next().unwrap();
+        let mut edited = Conformance::parse(&text).unwrap();
+        let level = edited.levels.values_mut().next().unwrap();
         level.skipped.insert(level.passed.pop_first().unwrap(), String::new());
         level.counts.passed -= 1;
         level.counts.skipped += 1;

@@ -79,7 +79,7 @@ impl Coverage {
 
     /// Downgrades each successful level that is not fully covered to `partial`, and keeps only the
     /// clauses that an official cell passed and no cell violated.
-    pub(crate) fn apply(&self, report: &RunReport, mut document: Conformance) -> Conformance {
+    pub(crate) fn apply(&self, report: &RunReport, document: &mut Conformance) {
         document.clauses.retain(|clause| {
             let cells = || report.cells.iter().filter(|cell| cell.clauses.contains(clause));
             let mut official = cells().filter(|cell| !self.unofficial.contains(&cell.id));
@@ -93,7 +93,6 @@ impl Coverage {
                 level_report.result = LevelResult::Partial;
             }
         }
-        document
     }
 }
 
@@ -112,7 +111,7 @@ fn is_official(
             || (is_unchanged(key) && official.controls(key).iter().all(is_unchanged)))
 }
 
-/// Adds the optional sections to the schema of the document.
+/// Adds the optional sections to the schema of the document. They can be absent, but not null.
 pub(super) fn add_to_schema(schema: &mut Schema) {
     let settings = SchemaSettings::default().with(|settings| settings.inline_subschemas = true);
     let mut generator = settings.into_generator();

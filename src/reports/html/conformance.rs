@@ -11,10 +11,9 @@ use crate::names::{Outcome, serialized_name};
 use crate::plan::external::EXTERNAL_SOURCE;
 use crate::plan::{Plan, Unit};
 use crate::reports::HTML_FILE;
-use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::conformance::profile_result::ProfileResult;
 use crate::reports::conformance::standings::{Assessment, DURABILITY, Grounds, Standing};
-use crate::reports::conformance::{CONFORMANCE_FILE, Implementation};
+use crate::reports::conformance::{CONFORMANCE_FILE, Conformance, Implementation};
 use crate::reports::text::{escape_line, escape_short};
 use crate::suite::clause_sources::origin_of;
 use crate::suite::descriptions::{CAPABILITIES, CLAUSES};
@@ -28,7 +27,7 @@ const CLUSTER_NOTE: &str = "The publisher ran this server, and supplied any comm
     it. ackproof confirms only that the server stopped responding and came back.";
 
 pub(crate) struct ConformancePage<'a> {
-    pub(crate) file: &'a ConformanceFile,
+    pub(crate) file: &'a Conformance,
     pub(crate) report: &'a RunReport,
     pub(crate) assessment: &'a Assessment,
     /// One for each merged run.
@@ -37,7 +36,7 @@ pub(crate) struct ConformancePage<'a> {
 
 impl ConformancePage<'_> {
     pub(crate) fn render(&self) -> String {
-        let Implementation { project, version, .. } = &self.file.results.implementation;
+        let Implementation { project, version, .. } = &self.file.implementation;
         let product = escape_short(&format!("{project} {version}"));
         let body = html! {
             (self.header(&product))
@@ -54,23 +53,23 @@ impl ConformancePage<'_> {
 
     /// Those of its conformance profile, or else of its levels.
     fn results(&self) -> Vec<(String, String)> {
-        let ConformanceFile { results, profile_results, .. } = self.file;
+        let Conformance { levels, run, profile_results, .. } = self.file;
         if profile_results.is_empty() {
-            let levels = results.levels.iter();
             return levels
+                .iter()
                 .map(|(name, one)| (name.to_string(), serialized_name(&one.result)))
                 .collect();
         }
         let describe = |(subject, result): (&String, &ProfileResult)| {
-            (format!("profile {}, tested as {subject}", results.run.profile), result.summary())
+            (format!("profile {}, tested as {subject}", run.profile), result.summary())
         };
         profile_results.iter().map(describe).collect()
     }
 
     fn header(&self, product: &str) -> Html {
-        let Implementation { organization, url, contact, .. } = &self.file.results.implementation;
+        let Implementation { organization, url, contact, .. } = &self.file.implementation;
         let of_profiles = self.file.profile_results.values().flat_map(|result| &result.partial);
-        let gaps: BTreeSet<&String> = of_profiles.chain(&self.file.results.run.partial).collect();
+        let gaps: BTreeSet<&String> = of_profiles.chain(&self.file.run.partial).collect();
         html! {
             header {
                 p.brand { "ackproof conformance report" }
@@ -195,9 +194,9 @@ impl ConformancePage<'_> {
     }
 
     fn configuration(&self) -> Html {
-        let results = &self.file.results;
-        let release = escape_short(&results.run.ackproof);
-        let root_hash = escape_line(&results.evidence.root_hash);
+        let Conformance { run, evidence, versions, .. } = self.file;
+        let release = escape_short(&run.ackproof);
+        let root_hash = escape_line(&evidence.root_hash);
         let units = self.plans.iter().flat_map(|plan| &plan.units);
         let servers: BTreeSet<String> = units.filter_map(describe_own_server).collect();
         let has_cluster = self.report.run.servers.iter().any(|one| one.source == EXTERNAL_SOURCE);
@@ -205,9 +204,9 @@ impl ConformancePage<'_> {
             section aria-labelledby="tested" {
                 h2 id="tested" { "Tested configuration" }
                 dl.facts {
-                    @for (name, versions) in &results.versions {
+                    @for (name, tested) in versions {
                         dt { (escape_short(name)) }
-                        dd { @for version in versions { div { (escape_line(version)) } } }
+                        dd { @for version in tested { div { (escape_line(version)) } } }
                     }
                     @if !servers.is_empty() {
                         dt { "containers" }
@@ -215,7 +214,7 @@ impl ConformancePage<'_> {
                     }
                     dt { "run" }
                     dd { (start_time(self.report)) " UTC, by ackproof " (release) }
-                    dt { "command" } dd { code { (escape_line(&results.run.reproduce)) } }
+                    dt { "command" } dd { code { (escape_line(&run.reproduce)) } }
                 }
                 @if has_cluster { p { (CLUSTER_NOTE) } }
                 p {
