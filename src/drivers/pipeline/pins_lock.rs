@@ -2,8 +2,8 @@
 //! Only `ackproof images --lock` writes it, and `run --locked` compares with it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +15,7 @@ use crate::drivers::planning::RunnablePlan;
 use crate::env::EnvError;
 use crate::env::checkout::embedded;
 use crate::plan::{Plan, ServerKey};
+use crate::reports::write_atomically;
 use crate::run::servers::{NO_ADDRESSES, server_spec};
 use crate::suite::parse::{DocumentError, parse_document};
 use crate::user_file::{self, FileKind, ReadProblem};
@@ -115,9 +116,9 @@ impl Lock {
         merged.servers.extend(self.servers);
         merged.workers.extend(self.workers);
         let text = serde_json::to_string_pretty(&merged)? + "\n";
-        let partial = path.with_extension("lock.partial");
-        fs::write(&partial, text)
-            .and_then(|()| fs::rename(&partial, path))
+        // The parent of a bare file name is empty.
+        let dir = Path::new(".").join(path.parent().unwrap_or(path));
+        write_atomically(&dir, path.file_name().unwrap_or_default(), &text)
             .map_err(|error| LockError::Write { path: path.to_owned(), error })
     }
 
@@ -255,6 +256,8 @@ fn published_image_notes(
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
+
+    use std::fs;
 
     use super::*;
 
