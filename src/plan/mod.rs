@@ -25,7 +25,7 @@ mod rejected_options;
 mod request;
 mod reuse;
 mod role;
-mod saved_roles;
+mod saved_form;
 mod script;
 mod selection;
 pub(crate) mod server_config;
@@ -46,6 +46,7 @@ mod deviation_tests;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU64;
 
 pub(crate) use filter::matching_cell_ids;
 use jiff::civil::Date;
@@ -109,9 +110,10 @@ pub struct Plan {
     pub profile: String,
     /// The cells excluded by `--without`. If there are any, the profile is only partly covered.
     pub left_out: Vec<ExcludedCells>,
-    #[serde(deserialize_with = "saved_roles::read_cells")]
+    #[serde(deserialize_with = "saved_form::read_cells")]
     pub cells: Vec<Cell>,
-    #[serde(deserialize_with = "saved_roles::read_units")]
+    #[serde(deserialize_with = "saved_form::read_units")]
+    #[serde(serialize_with = "saved_form::write_units")]
     pub units: Vec<Unit>,
 }
 
@@ -373,6 +375,9 @@ pub struct Unit {
     /// The worker whose protocol frames are recorded, to derive crash points from them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub records: Option<String>,
+    /// The factor by which its timers were lengthened, so that an existing cluster accepts them.
+    #[serde(skip)]
+    pub timer_factor: Option<NonZeroU64>,
 }
 
 impl Unit {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::saved_roles::UnitKind;
+use super::saved_form::UnitKind;
 
 /// Why a unit runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

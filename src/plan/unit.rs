@@ -147,6 +147,7 @@ pub(super) fn build_unit(
         checks: variant.checks,
         limits: fixed.limits.clone(),
         records: None,
+        timer_factor: None,
     }
 }
 

@@ -79,6 +79,18 @@ fn every_core_cell_keeps_its_support_and_its_fingerprint() {
 }
 
 #[test]
+fn the_factor_is_saved_as_a_server_setting() {
+    let mut plan = on_default_kafka(core_plan());
+    plan.units = vec![subject(&plan, "ack-timeout/past-limit").clone()];
+    let saved = serde_json::to_value(&plan).unwrap();
+    assert_eq!(saved["units"][0]["topology"]["server"]["kafka"]["ackproof:timer-factor"], "4");
+    let read: Plan = crate::erased::from_value(saved.clone()).unwrap();
+    assert_eq!(read.units[0].timer_factor.map(u64::from), Some(4));
+    assert_eq!(read.units[0].topology, plan.units[0].topology);
+    assert_eq!(serde_json::to_value(&read).unwrap(), saved);
+}
+
+#[test]
 fn a_bound_on_a_duration_is_not_relaxed() {
     let mut unit = subject(&core_plan(), "ack-timeout/past-limit").clone();
     let recovery: RecoverySpec = serde_json::from_str(r#"{"within": "3 s"}"#).unwrap();

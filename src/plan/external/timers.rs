@@ -15,8 +15,6 @@ use crate::suite::effective_scenario::EffectiveScenario;
 use crate::suite::handler::HandlerAction;
 use crate::suite::waits::compute_waits;
 
-/// The entry of `Topology::server` that records the factor. It is not a valid setting name.
-const FACTOR_KEY: &str = "ackproof:timer-factor";
 /// A saved plan with a longer duration could not be read.
 const LONGEST_MS: u64 = 3_600_000;
 
@@ -43,24 +41,19 @@ pub(super) fn scale(unit: &mut Unit, factor: u64) -> bool {
         checks: scaled.checks.clone(),
     };
     scaled.waits = compute_waits(&scenario, unit.broker, &unit.phases, &unit.workload);
-    let settings = scaled.topology.server.entry(unit.broker).or_default();
-    settings.insert(FACTOR_KEY.to_owned(), factor.to_string());
+    scaled.timer_factor = NonZeroU64::new(factor);
     *unit = scaled;
     true
 }
 
 /// The unit with the options, faults and deadline that its suite gave it, for its fingerprint.
 pub(in crate::plan) fn as_written(unit: &Unit) -> Cow<'_, Unit> {
-    let Some(factor) = factor_of(unit) else { return Cow::Borrowed(unit) };
+    let Some(factor) = unit.timer_factor else { return Cow::Borrowed(unit) };
     let mut original = unit.clone();
     map_timers(&mut original, &mut |ms: u64| ms / factor);
     original.limits.deadline_s = clamp(u64::from(unit.limits.deadline_s) / factor);
-    original.topology.server.entry(unit.broker).or_default().remove(FACTOR_KEY);
+    original.timer_factor = None;
     Cow::Owned(original)
-}
-
-fn factor_of(unit: &Unit) -> Option<NonZeroU64> {
-    unit.topology.server.get(&unit.broker)?.get(FACTOR_KEY)?.parse().ok()
 }
 
 /// Whether the unit depends on a duration that [`map_timers`] does not reach.

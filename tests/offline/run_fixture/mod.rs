@@ -287,6 +287,7 @@ fn planned_unit(id: &str, role: UnitRole, faults: Vec<FaultSpec>) -> Unit {
         },
         waits: Vec::new(),
         records: None,
+        timer_factor: None,
     }
 }
 

@@ -1,14 +1,20 @@
-//! Restores the roles of units and cells when `plan.json` is read.
+//! Converts between the fields of units and cells and their released spelling in `plan.json`.
 //!
 //! The file has only three kinds of unit. It spells the other roles in the keys of a unit's `state`
 //! check, and in a cell's ids. That spelling stays, because the ids of fault-free runs and the
 //! fingerprints are hashes of it, and a merged or repeated run must find the same units again.
 
-use serde::{Deserialize, Deserializer, Serialize};
+use std::borrow::Cow;
+use std::num::NonZeroU64;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{Cell, PairMember, Unit, UnitRole};
 use crate::checks::state::StateSpec;
 use crate::names::identity::{ScenarioId, TRY_PROPERTY, UnitId};
+
+/// The entry of a saved `topology.server` that has the timer factor. It is no valid setting name.
+const TIMER_FACTOR_ENTRY: &str = "ackproof:timer-factor";
 
 /// The `kind` of a saved unit.
 #[derive(Serialize, Deserialize)]
@@ -47,10 +53,36 @@ impl From<UnitKind> for UnitRole {
 
 pub(super) fn read_units<'de, D: Deserializer<'de>>(parser: D) -> Result<Vec<Unit>, D::Error> {
     let mut units = Vec::<Unit>::deserialize(parser)?;
-    for unit in units.iter_mut().filter(|unit| unit.role == UnitRole::Baseline) {
-        unit.role = unit.state_check().map_or(UnitRole::Baseline, fault_free_role);
+    for unit in &mut units {
+        if unit.role == UnitRole::Baseline {
+            unit.role = unit.state_check().map_or(UnitRole::Baseline, fault_free_role);
+        }
+        unit.timer_factor = take_timer_factor(unit);
     }
     Ok(units)
+}
+
+pub(super) fn write_units<S: Serializer>(units: &[Unit], writer: S) -> Result<S::Ok, S::Error> {
+    writer.collect_seq(units.iter().map(with_timer_factor_entry))
+}
+
+fn with_timer_factor_entry(unit: &Unit) -> Cow<'_, Unit> {
+    let Some(factor) = unit.timer_factor else { return Cow::Borrowed(unit) };
+    let mut saved = unit.clone();
+    let settings = saved.topology.server.entry(unit.broker).or_default();
+    settings.insert(TIMER_FACTOR_ENTRY.to_owned(), factor.to_string());
+    Cow::Owned(saved)
+}
+
+/// Removes the factor's entry from the server settings, and returns its value.
+fn take_timer_factor(unit: &mut Unit) -> Option<NonZeroU64> {
+    let settings = unit.topology.server.get_mut(&unit.broker)?;
+    let factor = settings.get(TIMER_FACTOR_ENTRY)?.parse().ok()?;
+    settings.remove(TIMER_FACTOR_ENTRY);
+    if settings.is_empty() {
+        unit.topology.server.remove(&unit.broker);
+    }
+    Some(factor)
 }
 
 /// A check's `references` are the serial runs that precede its unit.
