@@ -84,7 +84,8 @@ impl InputTopics {
         self.topics.iter().map(as_source).collect()
     }
 
-    /// It has taken effect if every topic that has messages is replayed.
+    /// Rewinds each input topic. The rewind has taken effect if every topic that has messages is
+    /// replayed.
     async fn rewind(&self, names: &UnitNames) -> Result<AdminOutcome, BrokerError> {
         let mut outcomes = Vec::new();
         for input in self.split(names, TopicRole::Source) {

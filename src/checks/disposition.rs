@@ -31,15 +31,16 @@ const SUPERSEDED: &str = "superseded";
 pub(crate) enum Disposition {
     /// Its effect is in the database.
     Effect,
-    /// It was skipped because a newer event with the same key had been applied.
+    /// The event was skipped because a newer event with the same key had been applied.
     Superseded,
     /// The application rejected it and recorded the rejection.
     Rejected,
     /// A copy was quarantined because its fingerprint conflicts with that of another copy.
     Quarantined,
-    /// It is retained in the DLQ, or marked as dead in an outbox. It is not lost, but unresolved.
+    /// The event is retained in the DLQ, or marked as dead in an outbox. It is not lost, but
+    /// unresolved.
     DeadLettered,
-    /// It is unacknowledged in the source or retry topic, or waiting in an outbox.
+    /// The event is unacknowledged in the source or retry topic, or waiting in an outbox.
     Backlog,
     /// Delivered, but neither acknowledged nor nacked. All workers have stopped before the final
     /// reads, so those show such a message as backlog.
@@ -53,9 +54,9 @@ pub(crate) enum Disposition {
 pub(crate) enum EventFate {
     /// A disposition accounts for it.
     Accounted,
-    /// It may never have been published, so it counts as neither lost nor duplicated.
+    /// The event may never have been published, so it counts as neither lost nor duplicated.
     MayExist,
-    /// It was published but has no disposition. The string gives the reason.
+    /// The event was published but has no disposition. The string gives the reason.
     Lost(&'static str),
     /// The evidence is insufficient. The string gives the reason.
     Undecided(&'static str),

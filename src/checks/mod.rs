@@ -135,9 +135,9 @@ pub enum FindingResult {
 pub(crate) enum Extent {
     #[default]
     AllItems,
-    /// It found nothing to examine or to report.
+    /// The check found nothing to examine or to report.
     NoItems,
-    /// It lacked the evidence to examine all of its items.
+    /// The check lacked the evidence to examine all of its items.
     EndedEarly,
 }
 

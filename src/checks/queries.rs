@@ -149,7 +149,7 @@ pub(crate) enum PublishStatus {
     /// There was no acknowledgment, but the broker has the event, it had an effect, or an
     /// application committed it and must publish it.
     Found,
-    /// It may or may not have been published, so it never counts as lost.
+    /// The event may or may not have been published, so it never counts as lost.
     Unknown,
     /// Every attempt ended with a definite error, and the broker does not have it.
     Refused,

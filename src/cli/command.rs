@@ -287,7 +287,7 @@ fn check_images_variable(parser: &clap::Command, typed: &[OsString]) -> Result<(
     }
 }
 
-/// Also applies `--verbose`.
+/// Parses the command line, and applies `--verbose`.
 fn parse_arguments(parser: &clap::Command, arguments: &[OsString]) -> Result<Command, clap::Error> {
     let matches = parser.clone().try_get_matches_from(arguments)?;
     progress::set_verbose(run_options::is_verbose(&matches));

@@ -147,7 +147,7 @@ pub fn validate<P: AsRef<Path>>(paths: &[P]) -> Validation {
     validate_suites(paths, &worker_dirs::all())
 }
 
-/// Also validates the service files, which the suite loader does not read.
+/// Validates suites and the service files, which the suite loader does not read.
 fn validate_with_service_files(mut paths: Vec<PathBuf>, workers: Option<&Path>) -> Validation {
     let service_files = suite::service_file::find(&paths);
     paths.retain(|path| !service_files.contains(path));
@@ -167,7 +167,7 @@ fn validate_with_service_files(mut paths: Vec<PathBuf>, workers: Option<&Path>) 
     validation
 }
 
-/// Also validates the manifests in `workers`, or those of the default workers.
+/// Validates suites and the manifests in `workers`, or those of the default workers.
 fn validate_with_manifests(paths: &[PathBuf], workers: Option<&Path>) -> Validation {
     let dir = workers.map_or_else(worker_dirs::all, Path::to_path_buf);
     let mut validation = validate_suites(paths, &dir);

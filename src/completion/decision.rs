@@ -19,9 +19,9 @@ pub(crate) enum Wait {
     Working(Work),
     /// The service has not rested for long enough.
     Resting,
-    /// It may still make progress with its backlog.
+    /// The service may still make progress with its backlog.
     Backlog,
-    /// It has paused with a backlog, but a timer could explain that.
+    /// The service has paused with a backlog, but a timer could explain that.
     ProofOfStall,
     /// A lease, a backoff or a due time may hold its work back.
     PendingWork,

@@ -20,7 +20,7 @@ pub(super) struct Simulation {
 }
 
 impl Simulation {
-    /// It has just been sent its first event.
+    /// A service that has just been sent its first event.
     pub(super) fn with_delivery() -> Self {
         let mut service = Self::default();
         service.observe(Observation::Delivery { event: EVENT, is_repeated: false });
@@ -48,7 +48,7 @@ impl Simulation {
         self.run(length_s, 0, 0);
     }
 
-    /// It computes, and is sent the same event once a second.
+    /// The service computes, and is sent the same event once a second.
     pub(super) fn spin_on_redeliveries(&mut self, length_s: u64) {
         for _ in 0..length_s {
             self.run(1, 100, 0);
@@ -61,7 +61,7 @@ impl Simulation {
         self.observe(Observation::Progress);
     }
 
-    /// It exits, and its successor subscribes.
+    /// The service exits, and its successor subscribes.
     pub(super) fn crash(&mut self) {
         self.totals.exits += 1;
         self.observe(Observation::Sample(self.totals));

@@ -70,7 +70,7 @@ pub(crate) struct Retries {
     pub(crate) requests: usize,
 }
 
-/// Those since the last effect, ACK or request for a new event.
+/// The redeliveries since the last effect, ACK or request for a new event.
 #[derive(Debug, Default)]
 struct Redeliveries {
     by_event: BTreeMap<String, Retries>,

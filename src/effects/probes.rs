@@ -46,10 +46,10 @@ pub(crate) trait StoreCommands: Sync {
 /// What a command did, to follow its name in a sentence.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CommandError {
-    /// It exited with an error, which need not last.
+    /// The command exited with an error, which need not last.
     #[error("{0}")]
     Failed(String),
-    /// It cannot start, hangs or cannot be read.
+    /// The command cannot start, hangs or cannot be read.
     #[error("{0}")]
     Unusable(String),
     #[error("printed more than {} rows: print only the effects", MAX_ROWS)]

@@ -87,7 +87,7 @@ pub(crate) fn parse_patterns(text: &str) -> Result<Vec<Regex>, Vec<String>> {
     if problems.is_empty() { Ok(patterns) } else { Err(problems) }
 }
 
-/// Also redacts matches of these patterns from now on. Only the first call has an effect.
+/// Adds patterns whose matches are redacted from now on. Only the first call has an effect.
 pub(crate) fn set_user_patterns(patterns: Vec<Regex>) {
     let _ = USER_PATTERNS.set(patterns);
 }

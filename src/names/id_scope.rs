@@ -42,7 +42,7 @@ pub(crate) struct IdScope {
 pub(crate) enum ScopeRole {
     /// A first serial run, a burst or a witness run.
     FaultFree,
-    /// It repeats such a run, so that their differences show which values are generated.
+    /// The unit repeats such a run, so that their differences show which values are generated.
     Repetition,
     Other,
 }

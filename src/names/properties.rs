@@ -4,7 +4,8 @@ use std::str::Chars;
 
 pub(crate) const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
 
-/// It does not implement `Debug`, because the value can be a credential.
+/// One entry of a properties file. It does not implement `Debug`, because the value can be a
+/// credential.
 pub(crate) struct Entry {
     pub(crate) key: String,
     pub(crate) value: String,

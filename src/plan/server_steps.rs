@@ -10,7 +10,7 @@ pub(crate) enum ServerWideStep {
     MoveCoordinator,
     Stop(ShutdownMode),
     Start,
-    /// Also starts a broker that is stopped.
+    /// A rolling restart, which also starts a broker that is stopped.
     Roll(ShutdownMode),
 }
 

@@ -19,7 +19,7 @@ pub(crate) const SHORT_LOCK_MS: u32 = 3000;
 pub(crate) const HIGHEST_DELIVERY_LIMIT: &str = "25";
 
 impl Unit {
-    /// Those of its broker, unless a share group changes them.
+    /// The semantics of its broker, unless a share group changes them.
     pub(crate) fn semantics(&self) -> Semantics {
         self.broker.semantics().with_share_group(self.topology.has_share_group())
     }

@@ -206,7 +206,7 @@ impl Relay {
 }
 
 impl Procfs {
-    /// It is valid as long as `self` exists.
+    /// A path that is valid as long as `self` exists.
     pub(crate) fn path(&self) -> PathBuf {
         path_of(&self.0)
     }

@@ -56,7 +56,8 @@ impl TagNumber {
     }
 }
 
-/// It is neither zero nor all ones, as the upper half of a real limit would be.
+/// A number that identifies a run. It is neither zero nor all ones, as the upper half of a real
+/// limit would be.
 fn run_number(run: &str) -> u64 {
     let digits = format!("1{}", &sha256_of(run.as_bytes())[..7]);
     u64::from_str_radix(&digits, 16).unwrap_or_default()

@@ -32,7 +32,7 @@ pub(crate) trait Upstream: Sync {
 
 pub(crate) struct StoreProxy {
     pub connections: Arc<UnitConnections>,
-    /// Those of the workers' connections.
+    /// The parsers of the workers' connections.
     parsers: Mutex<Vec<Weak<Mutex<ConnectionParser>>>>,
 }
 

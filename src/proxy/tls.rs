@@ -15,7 +15,7 @@ pub(crate) struct Identity {
     pub certificate: CertificateDer<'static>,
 }
 
-/// It is generated at its first use.
+/// The proxy's TLS identity, which is generated at its first use.
 pub(crate) fn identity() -> Result<Identity, Error> {
     static IDENTITY: LazyLock<Result<Identity, Error>> = LazyLock::new(generate);
     IDENTITY.clone()

@@ -51,7 +51,8 @@ impl SizeLimit {
         String::from_utf8(self.read_bytes(path)?).map_err(|e| evidence_error(path, e))
     }
 
-    /// Also rejects a text that would take far more memory to parse than a run's file of its size.
+    /// Reads a JSON file. Rejects a text that would take far more memory to parse than a run's file
+    /// of its size.
     pub(crate) fn read_json_text(self, path: &Path) -> Result<String, EvidenceError> {
         let text = self.read_text(path)?;
         let length = text.len() as u64;

@@ -45,7 +45,7 @@ impl FileKind {
     pub(crate) const CONFORMANCE: Self =
         Self::file("a conformance document", 16 * MIB, CHECK_PATH).or_pipe();
     pub(crate) const COMPOSE: Self = Self::file("a Compose file", 16 * MIB, CHECK_PATH);
-    /// It is only searched, so a caller skips one that it cannot read.
+    /// Any other file of a project. It is only searched, so a caller skips one that it cannot read.
     pub(crate) const PROJECT_FILE: Self = Self::file("a project's other files", MIB, CHECK_PATH);
 
     const fn file(name: &'static str, max_bytes: u64, fix: &'static str) -> Self {

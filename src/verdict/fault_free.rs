@@ -92,7 +92,7 @@ fn proves_loop(event: &Event) -> bool {
     }
 }
 
-/// It needs the whole history, which a judged unit does not keep.
+/// Notes a defect of a serial run. This needs the whole history, which a judged unit does not keep.
 pub(super) fn note_serial_defect(run: &mut JudgedUnit<'_>, history: &History) {
     let unit = run.unit;
     let Some(spec) = unit.state_check().filter(|_| unit.is_serial()) else { return };

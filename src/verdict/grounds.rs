@@ -17,7 +17,7 @@ use crate::plan::Cell;
 pub(crate) enum Ground {
     /// The runner has found that the service does not start, subscribe or accept its messages.
     UnusableService(String),
-    /// It explains the checks that failed with it.
+    /// A stall, which explains the checks that failed with it.
     Stall(String),
     FailedCheck(Finding),
     UndecidedCheck(Finding),

@@ -27,7 +27,8 @@ use crate::names::{Cause, EventSet};
 use crate::plan::Unit;
 use crate::spec::FaultSpec;
 
-/// It names no unit, so that reports can group the cells that have this reason.
+/// The reason for a cancelled run. It names no unit, so that reports can group the cells that have
+/// this reason.
 const CANCELLED: &str = "the run was cancelled before all units finished";
 
 /// Units by id. Each is judged once, however many cells refer to it.

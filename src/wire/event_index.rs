@@ -44,7 +44,7 @@ pub struct EventIndex {
 }
 
 impl EventIndex {
-    /// Also recognises messages by the ids that an API has generated.
+    /// Makes the index also recognise messages by the ids that an API has generated.
     pub(crate) fn follow(&mut self, ids: Arc<GeneratedIds>) {
         self.generated_ids = Some(ids);
     }

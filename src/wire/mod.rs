@@ -308,7 +308,8 @@ impl ConnectionParser {
         self.can_fake(request).then(|| self.fake_success(request))?
     }
 
-    /// Also answers a Pulsar subscription, which an overlap needs and no fault can name.
+    /// Builds a successful response. Also answers a Pulsar subscription, which an overlap needs and
+    /// no fault can name.
     pub(crate) fn fake_success(&self, request: &Frame) -> Option<Vec<u8>> {
         let is_supported = request.kind == "Subscribe" || self.can_fake(request);
         is_supported.then(|| self.dissector.success_response(&request.bytes))?

@@ -52,7 +52,7 @@ pub(crate) enum PropertiesError {
     MissingTruststore,
 }
 
-/// It has no `Debug`, which would print the password.
+/// The entries of a client properties file. It has no `Debug`, which would print the password.
 pub(super) struct ClientProperties(Vec<Entry>);
 
 pub(super) struct SecurityProtocol {

@@ -21,7 +21,7 @@ use crate::suite::parse::parse_document_with_line;
 use crate::suite::pins::is_pin;
 use crate::user_file::{self, FileKind};
 
-/// Also that of the runner's own Pulsar.
+/// The tenant of a cluster file that names none, and of the runner's own Pulsar.
 pub(crate) const DEFAULT_TENANT: &str = "public";
 const DEFAULT_PREFIX: &str = "ap-";
 /// Leaves room for the rest of a topic's name, which can have 249 bytes.

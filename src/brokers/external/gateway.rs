@@ -194,7 +194,7 @@ impl Gateway {
         }
     }
 
-    /// It is not an error if either side closes an established connection.
+    /// Forwards one connection. It is not an error if either side closes an established connection.
     async fn serve(self: Arc<Self>, mut client: TcpStream, route: Route) -> Result<()> {
         // Workers come through the proxy, which checks their process.
         if !is_from_runner(&client) {

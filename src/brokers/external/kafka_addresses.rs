@@ -129,7 +129,8 @@ fn edit_without_lock_timeout(
     Ok([start, lock_timeout, end].concat().into())
 }
 
-/// It follows the header, the throttle time, the error code and the error message.
+/// Splits a response before its lock timeout, which follows the header, the throttle time, the
+/// error code and the error message.
 fn split_before_lock_timeout(frame: &[u8]) -> Option<(&[u8], &[u8])> {
     let mut rest = frame;
     ResponseHeader::decode(&mut rest, ShareAcknowledgeResponse::header_version(SHARE_LAYOUT))

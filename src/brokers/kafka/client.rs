@@ -23,7 +23,8 @@ pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 pub(super) const ADMIN_TIMEOUT: Duration = Duration::from_secs(9);
 
 pub(super) const READ_COMMITTED: &str = "read_committed";
-/// Also reads the offsets and records that an open transaction hides from `read_committed`.
+/// The isolation level that also reads the offsets and records that an open transaction hides from
+/// `read_committed`.
 pub(super) const READ_UNCOMMITTED: &str = "read_uncommitted";
 
 /// For each partition, the first offset and the offset after the last, as in its watermarks.
@@ -82,7 +83,7 @@ pub(super) fn consumer_config(bootstrap: &str, group: &str, isolation: &str) -> 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum TopicState {
     Absent,
-    /// It exists, but a partition has no leader yet.
+    /// The topic exists, but a partition has no leader yet.
     Electing,
     Partitions(i32),
 }

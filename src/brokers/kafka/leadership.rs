@@ -38,7 +38,7 @@ pub(crate) type LeaderEpochs = BTreeMap<PartitionId, i32>;
 #[derive(Clone, Copy)]
 pub(crate) enum Topics<'a> {
     Named(&'a [String]),
-    /// Those of the group, transaction and share coordinators.
+    /// The topics of the group, transaction and share coordinators.
     Internal,
     All,
 }

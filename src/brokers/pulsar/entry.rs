@@ -76,7 +76,7 @@ pub(super) enum EntryError {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 enum TransactionState {
-    /// Also for an entry that was not written in a transaction.
+    /// The entry was committed, or was not written in a transaction.
     #[default]
     Committed,
     Aborted,

@@ -27,16 +27,16 @@ pub(super) struct Jump<'a> {
 pub(super) struct Start<'a> {
     pub(super) received: Received<'a>,
     pub(super) offset: i64,
-    /// It read the committed offset after this time.
+    /// The consumer read the committed offset after this time.
     pub(super) assigned: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum CommitState {
-    /// It succeeded, for a consumer that had the partition throughout.
+    /// The commit succeeded, for a consumer that had the partition throughout.
     Confirmed,
     Possible,
-    /// It was sent to a transaction that was aborted.
+    /// The commit was sent to a transaction that was aborted.
     Aborted,
 }
 

@@ -52,7 +52,7 @@ pub(crate) enum Dependence {
     LatestPerKey,
     /// Its rows are versioned snapshots, of which the last for each value of this column counts.
     Snapshots(String),
-    /// It has a row for each batch, and nothing of any event.
+    /// The table has a row for each batch, and nothing of any event.
     Rows,
 }
 

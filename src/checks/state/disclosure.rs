@@ -83,7 +83,7 @@ pub(super) fn restore(versions: &mut [Table; 3]) {
 pub(crate) struct Disclosure<'a> {
     pub(crate) spec: &'a StateSpec,
     pub(crate) references: [&'a History; 2],
-    /// Those of the unit, and those of the fault-free runs.
+    /// The original values of the unit, and those of the fault-free runs.
     pub(crate) originals: [&'a Originals; 2],
     /// When the unit ran, in milliseconds since 1970.
     pub(crate) start_ms: i64,

@@ -71,7 +71,7 @@ impl<'a> TimedValue<'a> {
         }
     }
 
-    /// Also true for the digest of such a value.
+    /// Whether the value contains a time, or is the digest of such a value.
     pub(super) fn has_time(&self) -> bool {
         !self.times_ms.is_empty() || self.value.starts_with('#') && self.value.ends_with(TIME_MARK)
     }

@@ -13,7 +13,8 @@ pub(super) fn names() -> Vec<&'static str> {
     Risk::ALL.map(Risk::name).into_iter().chain(warnings.map(WarningKind::name)).collect()
 }
 
-/// Also takes the spelling of JSON and JUnit reports, such as `risk.tombstone`.
+/// Explains a risk or a warning. Also takes the spelling of JSON and JUnit reports, such as
+/// `risk.tombstone`.
 pub(super) fn explain(word: &str) -> Option<String> {
     let name = match word.split_once('.') {
         Some(("risk" | "allow" | "deny" | "warning", name)) => name,

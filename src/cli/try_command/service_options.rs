@@ -350,7 +350,7 @@ impl ServiceOptions {
         })
     }
 
-    /// Those of the service, its migration, redriver, relay and producer.
+    /// The commands of the service, its migration, redriver, relay and producer.
     fn commands(&self, arguments: &TryArguments) -> Result<[Vec<String>; 5], OptionError> {
         Ok([
             arguments.command.clone(),
@@ -434,7 +434,7 @@ impl ServiceOptions {
         }
     }
 
-    /// Those of every program of the service.
+    /// The settings of every program of the service.
     fn shared_settings(&self) -> ProgramSpec {
         ProgramSpec {
             unset_env: self.unset_env.clone(),

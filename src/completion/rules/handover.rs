@@ -17,7 +17,7 @@ fn rest_limit(reaction: Duration, usual_rest: Duration) -> Duration {
 pub(crate) struct Peer {
     pub(crate) has_exited: bool,
     pub(crate) has_asked_to_join: bool,
-    /// It matters only if [`is_waiting`].
+    /// Whether the instance waits for a lock. This matters only if [`is_waiting`].
     pub(crate) awaits_lock: bool,
     /// That of the first instance.
     pub(crate) usual_rest: Duration,

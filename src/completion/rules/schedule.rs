@@ -23,7 +23,8 @@ pub(crate) struct Expectations {
 pub(crate) struct Progress {
     pub(crate) events: Vec<u32>,
     pub(crate) writes: Writes,
-    /// Also true for the delivered events of a service that never acknowledges.
+    /// Whether the events are acknowledged. Also true for the delivered events of a service that
+    /// never acknowledges.
     pub(crate) is_acknowledged: bool,
     /// Since the latest write or statement.
     pub(crate) quiet: Span,

@@ -161,7 +161,7 @@ impl RunningDependency {
         }
     }
 
-    /// It is not an error if it has exited.
+    /// Kills the container. It is not an error if it has exited.
     pub(crate) async fn kill(&self) {
         let docker = &self.docker;
         let options = KillContainerOptionsBuilder::new().signal("SIGKILL").build();

@@ -15,7 +15,7 @@ const MAX_FIRST_DELAY: Duration = Duration::from_secs(30);
 /// A project's timeout is meant for a machine that runs one copy of it.
 const MIN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// It has no `Debug`, because the command can hold a password.
+/// A container's health check. It has no `Debug`, because the command can hold a password.
 pub(crate) struct HealthProbe {
     pub(super) command: Vec<String>,
     pub(super) timeout: Duration,

@@ -35,7 +35,7 @@ pub(crate) enum Purpose {
     /// A tool for people, which no application needs.
     Console,
     Telemetry,
-    /// It exits when its work is done.
+    /// A task that exits when its work is done.
     Job,
     Application,
 }

@@ -38,7 +38,8 @@ pub(super) struct Relays {
 enum Rendezvous {
     /// The folder is a volume. This relay on the host's network creates the sockets in it.
     Hub(Relay),
-    /// It is this folder of the runner. A rootless engine shares its files, but not its network.
+    /// The runner shares this folder of its own. A rootless engine shares its files, but not its
+    /// network.
     Folder(PathBuf),
 }
 

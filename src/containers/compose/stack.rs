@@ -51,7 +51,7 @@ impl Selection {
 
 pub(crate) struct Stack {
     pub project: Arc<Project>,
-    /// Those under test. Empty for a command on the host.
+    /// The services under test. Empty for a command on the host.
     pub services: Vec<Service>,
     /// The dependencies of one stage start in parallel, once those of earlier stages are ready.
     pub stages: Vec<Vec<Service>>,

@@ -22,7 +22,7 @@ pub(crate) struct DeclaredTopic {
 #[derive(Debug, Default)]
 pub(super) struct Declarations {
     pub topics: Vec<DeclaredTopic>,
-    /// It also creates a topic whose name only a run could tell.
+    /// Whether the service also creates a topic whose name only a run could tell.
     pub has_unknown_names: bool,
 }
 

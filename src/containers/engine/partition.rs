@@ -12,7 +12,7 @@ use crate::env::EnvError;
 use crate::env::docker::queries::inspect;
 use crate::wait::{self, PollOutcome};
 
-/// It has no route to a cluster's network.
+/// Docker's default network, which has no route to a cluster's network.
 const DEFAULT_NETWORK: &str = "bridge";
 const ROUTE_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

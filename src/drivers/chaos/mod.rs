@@ -113,7 +113,7 @@ impl ChaosTest {
         Ok(ChaosResults { plan: stages.plan.clone(), run })
     }
 
-    /// Also returns the command that runs the saved suite.
+    /// Saves the suite and plans it. Also returns the command that runs the saved suite.
     fn save_and_plan(&self) -> Result<(RunnablePlan, Vec<String>), Error> {
         let Workspace { dir, workers, .. } = &self.workspace;
         let files = generated::write(dir, "chaos", &self.suite.seeded()).map_err(Error::usage)?;

@@ -50,7 +50,7 @@ struct Subject<'a> {
     /// `None` for a command on the host.
     service: Option<&'a Service>,
     sources: Sources,
-    /// Those of the project's other applications. Empty for a command on the host.
+    /// The sources of the project's other applications. Empty for a command on the host.
     other_sources: Vec<&'a Sources>,
     /// Its source files that consume messages. Other services may have the same ones.
     consumer_files: Vec<&'a Path>,

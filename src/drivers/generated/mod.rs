@@ -49,7 +49,7 @@ pub(crate) struct Workspace {
     pub(crate) pins: Vec<String>,
     /// The files of `--server-config`.
     pub(crate) server_configs: Vec<String>,
-    /// It takes the place of the runner's own broker.
+    /// An existing cluster, which takes the place of the runner's own broker.
     pub(crate) cluster: Option<ExistingCluster>,
     pub(crate) options: RunOptions,
 }

@@ -12,8 +12,8 @@ use crate::suite::handler::EventSelector;
 use crate::suite::workload::{AttributeRule, PublishAttribute};
 
 const BATCH_SIZE: &str = "5";
-/// It divides none of the usual limits of a poll, such as 100, 256 or 500, so polls end inside
-/// batches.
+/// A batch size that divides none of the usual limits of a poll, such as 100, 256 or 500, so polls
+/// end inside batches.
 const VOLUME_BATCH_SIZE: &str = "7";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,7 +67,8 @@ const PROPERTIES: [(Property, &str, &str); 21] = [
 ];
 
 impl Property {
-    /// Those that need no phase and no verdict of their own, so that they fit any schedule.
+    /// The kinds of traffic that need no phase and no verdict of their own, so that they fit any
+    /// schedule.
     pub(crate) const IN_CHAOS: [Self; 3] = [Self::HotKey, Self::NearCopy, Self::Batches];
 
     pub(crate) fn all() -> impl Iterator<Item = Self> {

@@ -69,7 +69,7 @@ pub(super) struct Behaviour {
     /// Whether its Pulsar subscription admits only one consumer at a time.
     pub is_exclusive: bool,
     pub is_key_shared: bool,
-    /// Those of its Kafka group, the shortest first.
+    /// The timeouts of the service's Kafka group, the shortest first.
     pub timeouts_ms: Vec<u32>,
     /// Whether it can handle keys that the fault-free runs lack.
     pub may_add_keys: bool,

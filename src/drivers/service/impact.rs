@@ -49,7 +49,8 @@ pub(super) fn events_with_more_effects(run: &History, other_run: &History) -> BT
     events
 }
 
-/// Those of the first serial run that the second confirms, so that timing does not change a plan.
+/// The footprints of the first serial run that the second confirms, so that timing does not change
+/// a plan.
 fn repeatable_footprints(histories: &[History]) -> Vec<&Footprint> {
     let [first, second, ..] = histories else { return Vec::new() };
     let alike =

@@ -104,8 +104,8 @@ impl ServiceTest {
         Ok(run)
     }
 
-    /// Also returns the units that may have a head start. There are none beside an old version,
-    /// because the times of both versions are compared.
+    /// Plans the first stage. Also returns the units that may have a head start. There are none
+    /// beside an old version, because the times of both versions are compared.
     fn first_stage(
         &self,
         draft: RunnablePlan,

@@ -34,7 +34,7 @@ pub(super) enum Intake {
 }
 
 impl Member {
-    /// It counts as a relay until it is seen to consume.
+    /// The service as a worker. It counts as a relay until it is seen to consume.
     pub(super) fn worker(&self) -> WorkerSpec {
         let role = if self.program.subscriptions.is_empty() { Role::Relay } else { Role::Consumer };
         WorkerSpec { program: Some(self.program.clone()), ..worker(role) }

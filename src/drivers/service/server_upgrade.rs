@@ -15,7 +15,7 @@ pub(super) const PATHS_FILE: &str = "upgrade-path.yaml";
 pub(crate) struct ServerUpgrade {
     pub(super) server: ServerKind,
     from: String,
-    /// It can name an image.
+    /// The new version, which can name an image.
     to: String,
 }
 

@@ -55,7 +55,7 @@ pub(super) struct SeedQueue<'a> {
     space: &'a Space,
     seeds: Peekable<Box<dyn Iterator<Item = u64>>>,
     ordinary: VecDeque<Candidate>,
-    /// Those that need a cluster or restart their broker.
+    /// The candidates that need a cluster or restart their broker.
     costly: VecDeque<Candidate>,
     /// The seeds with server-wide steps for the cluster of the previous cohort.
     follow_up: Vec<Candidate>,

@@ -15,7 +15,7 @@ pub(super) enum Status {
     /// More runs can decide it.
     Open,
     Confirmed,
-    /// It does not recur, or the other version has it too.
+    /// The difference does not recur, or the other version has it too.
     Dismissed,
     Undecided,
 }

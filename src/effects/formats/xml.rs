@@ -10,7 +10,8 @@ use super::{group_by_name, without_bom};
 
 /// Documents are read and split by recursion.
 const MAX_DEPTH: usize = 50;
-/// It has no letters, so that `password.$` is still recognised as the name of a secret.
+/// The field name for an element's text. It has no letters, so that `password.$` is still
+/// recognised as the name of a secret.
 const TEXT_FIELD: &str = "$";
 /// The root's name is a value, so that its children are the outermost fields, as in JSON.
 const ROOT_FIELD: &str = "$root";

@@ -44,9 +44,9 @@ const ID_DIGITS: usize = 12;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Semantics {
     Read,
-    /// It sets the state of its URL, like an upsert, so a repetition changes nothing.
+    /// The request sets the state of its URL, like an upsert, so a repetition changes nothing.
     Replace,
-    /// It adds an effect each time, like an insert.
+    /// The request adds an effect each time, like an insert.
     Append,
 }
 
@@ -68,7 +68,7 @@ struct FirstResponse {
 pub(crate) struct Endpoint {
     spec: EndpointSpec,
     pub address: SocketAddr,
-    /// It has the scope of the unit's event ids.
+    /// The `state` check, which has the scope of the unit's event ids.
     check: StateSpec,
     /// The columns of the query that the check ignores.
     ignored_parameters: Vec<String>,

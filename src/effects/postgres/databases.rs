@@ -22,7 +22,8 @@ const TEMPLATES: [&str; 2] = ["template0", "template1"];
 #[derive(Debug, Default)]
 pub(super) struct Discovered {
     known: Mutex<Known>,
-    /// Also held while a database or user is added, so that each is added once.
+    /// The state of the recording. Its lock is also held while a database or user is added, so that
+    /// each is added once.
     recording: tokio::sync::Mutex<Recording>,
 }
 

@@ -43,7 +43,8 @@ pub(crate) fn dump_command() -> Vec<String> {
     ["sh", "-c", &script, "sh", &others, &corrections].map(String::from).into()
 }
 
-/// It needs the roles that [`EffectsDatabase::restore_dump`] creates.
+/// The command that restores the services' dump. It needs the roles that
+/// [`EffectsDatabase::restore_dump`] creates.
 pub(crate) fn restore_services_command() -> Vec<String> {
     // An error's details would quote the user's rows.
     let script = format!(

@@ -58,7 +58,7 @@ const HANDLER_TABLES: [HandlerTable; 7] = [
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum InboxFilter {
     All,
-    /// Those that explain why an event has no effect.
+    /// The rows that explain why an event has no effect.
     Superseded,
 }
 

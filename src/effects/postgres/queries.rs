@@ -91,7 +91,8 @@ impl UnitDatabase {
         Ok(outcome)
     }
 
-    /// It keeps the runner's role, so that row-level security cannot hide a wrong row.
+    /// Runs a read-only query. It keeps the runner's role, so that row-level security cannot hide a
+    /// wrong row.
     async fn query_read_only(
         &self,
         sql: String,

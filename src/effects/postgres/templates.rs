@@ -37,7 +37,7 @@ pub(super) struct Template {
     /// The role that ran the schema. Policies can name it.
     creator: String,
     schemas: Vec<String>,
-    /// Those schemas, without the ones that repeat another.
+    /// The schemas, without the ones that repeat another.
     applied: Vec<String>,
     round: u64,
 }

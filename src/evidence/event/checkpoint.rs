@@ -12,7 +12,7 @@ use super::table::Table;
 pub struct Checkpoint {
     /// Their ordinals, in the order of their publishes.
     pub(crate) events: Vec<u32>,
-    /// Those of them that went to the second partition.
+    /// The events that went to the second partition.
     pub(crate) in_second_partition: BTreeSet<u32>,
     /// The serial runs from which its witness runs are derived.
     pub(crate) references: Vec<String>,

@@ -23,7 +23,7 @@ pub enum Finish {
     AlikeFootprints,
     /// The service rested for the settle time.
     Settled,
-    /// It never rested, but that is how it idles.
+    /// The service never rested, but that is how it idles.
     IdleActivity,
     /// Work may have been pending, but the service did not resume it.
     PauseExpired,
@@ -38,7 +38,7 @@ pub enum Stall {
     CrashLoop {
         exits: usize,
     },
-    /// It writes before each exit, but gets no further.
+    /// The service writes before each exit, but gets no further.
     RepeatingCrashLoop {
         exits: usize,
     },
@@ -46,7 +46,7 @@ pub enum Stall {
     Pause {
         quiet_ms: u64,
     },
-    /// It was sent an event this many more times, without an effect or an ACK.
+    /// The service was sent an event this many more times, without an effect or an ACK.
     RedeliveryLoop {
         quiet_ms: u64,
         redeliveries: usize,
@@ -69,11 +69,11 @@ pub enum Restart {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum GiveUp {
-    /// It kept exiting before it had subscribed.
+    /// The service kept exiting before it had subscribed.
     FailedStarts { exits: usize },
     /// At the deadline.
     Busy(Work),
-    /// It had stopped writing at the deadline, but had not been able to rest.
+    /// The service had stopped writing at the deadline, but had not been able to rest.
     Starved,
     /// At the deadline.
     StillWriting,

@@ -21,7 +21,7 @@ static IDENTIFIERS: RwLock<BTreeSet<String>> = RwLock::new(BTreeSet::new());
 pub(super) enum Scope {
     /// Only values that cannot be mistaken for an identifier or a keyword.
     Distinctive,
-    /// Also plain words and numbers, where they are not part of a longer word.
+    /// Every value, including plain words and numbers, where they are not part of a longer word.
     All,
 }
 

@@ -53,7 +53,7 @@ pub(crate) struct FileError {
     pub(crate) error: ConfigError,
 }
 
-/// It has no `Debug`, because its entries can be secrets.
+/// A server's configuration file. It has no `Debug`, because its entries can be secrets.
 pub(super) struct ConfigFile {
     pub(super) config: ServerConfig,
     component: Component,

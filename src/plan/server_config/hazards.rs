@@ -49,7 +49,8 @@ impl Hazard {
             && !keys.any(|key| unit.overrides_setting(key))
     }
 
-    /// It explains the failure, and is the model of the entry that accepts it.
+    /// The hazard as a known issue, which explains the failure, and is the model of the entry that
+    /// accepts it.
     fn to_issue(&self) -> Option<KnownIssue> {
         Some(KnownIssue {
             check: self.check.to_owned(),

@@ -100,7 +100,7 @@ fn definitions_of(key: &str) -> &'static [Definition] {
 }
 
 impl Definition {
-    /// Also returns the key. `None` for a comment.
+    /// Parses a row into its key and definition. `None` for a comment.
     pub(super) fn parse(component: Component, row: &'static str) -> Option<(&'static str, Self)> {
         let mut fields = row.split(' ');
         let key = fields.next().filter(|key| *key != "#")?;

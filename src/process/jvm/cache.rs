@@ -20,7 +20,8 @@ pub(super) struct CacheEntry {
 }
 
 impl CacheEntry {
-    /// Also removes old entries. It blocks while another run does the same.
+    /// Opens an entry of the cache, and removes old entries. It blocks while another run does the
+    /// same.
     pub(super) fn open(cache: &Path, key: &str) -> io::Result<Self> {
         fs::create_dir_all(cache)?;
         // Otherwise another run could remove the entry before it is locked.

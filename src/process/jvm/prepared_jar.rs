@@ -198,7 +198,8 @@ fn java(command: &JarCommand) -> Command {
     java
 }
 
-/// It differs from every unit's tag, so the tool's CPU time is not taken for the service's.
+/// The process tag of a JVM tool. It differs from every unit's tag, so the tool's CPU time is not
+/// taken for the service's.
 fn tool_tag() -> String {
     tool::process_tag("fast-start")
 }

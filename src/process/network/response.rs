@@ -18,7 +18,7 @@ pub(super) enum Response {
     Fail(Errno),
 }
 
-/// It does nothing if the caller has been killed meanwhile.
+/// Responds to a system call. Does nothing if the caller has been killed meanwhile.
 pub(super) fn send(listener: BorrowedFd<'_>, call: &Call, response: Response) {
     let mut message = libc::seccomp_notif_resp { id: call.id, val: 0, error: 0, flags: 0 };
     match response {

@@ -53,7 +53,7 @@ impl Source {
         }
     }
 
-    /// It becomes readable with each call.
+    /// The descriptor that becomes readable with each call.
     fn queue(&self) -> BorrowedFd<'_> {
         match self {
             Self::Host(_) => self.listener(),

@@ -61,7 +61,7 @@ async fn socket_pair() -> (TcpStream, TcpStream) {
     (client.expect("connected"), listener.accept().await.expect("accepted").0)
 }
 
-/// It resets a connection at the byte `!`.
+/// A proxy that resets a connection at the byte `!`.
 fn proxy() -> Arc<StoreProxy> {
     let on_frame: StoreHook = Box::new(|_, frame, _| {
         let injection = FrameInjection { fault: String::from("f"), does: ProxyAction::SeverBefore };

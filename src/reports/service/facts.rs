@@ -116,7 +116,7 @@ impl FullNames {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Omission {
-    /// It was selected, so only an early end of the run leaves it out.
+    /// The scenario was selected, so only an early end of the run leaves it out.
     EarlyEnd,
     OtherShard,
     Skipped,

@@ -39,7 +39,7 @@ pub(in crate::reports) struct Section {
     pub fields: Vec<(&'static str, Content)>,
 }
 
-/// It is not escaped yet.
+/// The content of a section, which is not escaped yet.
 pub(in crate::reports) enum Content {
     Text {
         text: String,

@@ -29,7 +29,7 @@ pub(super) struct Injection {
 }
 
 impl Injection {
-    /// Also returns the bytes to send in place of the request.
+    /// Prepares an injected error. Also returns the bytes to send in place of the request.
     pub(crate) fn new(
         request: &FailingRequest<'_>,
         error: SqlError,

@@ -35,9 +35,9 @@ pub(super) struct Parameters {
     encoded_types: Vec<u8>,
     /// Whether an injected error has replaced a request, so that the server may lack its types.
     pub are_types_withheld: bool,
-    /// Those whose values were sent ahead, with `COM_STMT_SEND_LONG_DATA`.
+    /// The parameters whose values were sent ahead, with `COM_STMT_SEND_LONG_DATA`.
     streamed: BTreeSet<usize>,
-    /// Those of the next execution.
+    /// The events of the next execution.
     events: Vec<String>,
 }
 

@@ -40,7 +40,7 @@ pub(super) struct Forecast {
     in_transaction: bool,
     has_written: bool,
     transaction: Transaction,
-    /// Those that the open transaction has mentioned.
+    /// The events that the open transaction has mentioned.
     pub events: Vec<String>,
     mentioned: HashSet<String>,
 }

@@ -28,11 +28,11 @@ const CLAUSE_WORDS: &str = "SELECT WITH VALUES WHERE GROUP HAVING WINDOW ORDER L
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Action {
-    /// It also commits an open transaction.
+    /// The statement begins a transaction, and commits an open transaction.
     Begin,
     Commit,
     Rollback,
-    /// It sets, releases or rolls back to a savepoint.
+    /// The statement sets, releases or rolls back to a savepoint.
     Savepoint,
     SetAutocommit(bool),
     Use(String),
@@ -46,7 +46,7 @@ pub(super) enum Action {
     Function(Target),
     /// Any other work, which is not known to commit anything.
     Auxiliary(Access),
-    /// It only concerns the session or the system catalogs.
+    /// The statement only concerns the session or the system catalogs.
     Other,
 }
 
@@ -61,7 +61,7 @@ pub(super) struct Target {
 #[derive(Debug, Clone)]
 pub(super) struct Statement {
     pub action: Action,
-    /// Those in its literals.
+    /// The events in the statement's literals.
     pub events: Vec<String>,
 }
 

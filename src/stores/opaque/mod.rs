@@ -147,7 +147,8 @@ fn format_of(first_request: &[u8]) -> Format {
     }
 }
 
-/// Also finds ids in UTF-16, as in TDS, and in the little-endian integers of BSON.
+/// Finds event ids in bytes, including those in UTF-16, as in TDS, and in the little-endian
+/// integers of BSON.
 fn events_in(bytes: &[u8]) -> Vec<String> {
     let integers = BSON_INTEGER.find_iter(bytes).filter_map(|field| {
         let value = u32::from_le_bytes(*field.as_bytes().last_chunk()?);

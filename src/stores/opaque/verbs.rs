@@ -14,7 +14,7 @@ const SESSION: &str = "ping pong heartbeat noop hello isMaster buildInfo auth au
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verb {
     Work(Operation, &'static str),
-    /// It opens, checks or closes the connection.
+    /// The request opens, checks or closes the connection.
     Session,
 }
 

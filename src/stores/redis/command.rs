@@ -11,7 +11,7 @@ use crate::wire::postgres::access::Access;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Class {
-    /// It concerns only the connection or the server.
+    /// The command concerns only the connection or the server.
     Session,
     Subscription,
     Publish,

@@ -10,7 +10,7 @@ const BUSY: &str =
     "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.";
 const READ_ONLY: &str = "READONLY You can't write against a read only replica.";
 
-/// It lacks its key.
+/// A request that the server rejects, because it lacks its key.
 const REJECTED_REQUEST: &[u8] = b"*1\r\n$3\r\nGET\r\n";
 const DISCARD_REQUEST: &[u8] = b"*1\r\n$7\r\nDISCARD\r\n";
 

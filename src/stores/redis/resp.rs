@@ -43,7 +43,7 @@ pub(super) fn response_length(bytes: &[u8]) -> FrameLength {
     }
 }
 
-/// It may be known before the last string has arrived.
+/// The length of the first value, which may be known before the last string has arrived.
 fn value_length(bytes: &[u8]) -> Option<usize> {
     let mut length = 0;
     let mut missing_values = 1_usize;

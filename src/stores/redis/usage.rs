@@ -16,7 +16,7 @@ use crate::wire::primitives::lossy_string;
 const MAX_REMEMBERED: usize = 1 << 18;
 const MAX_LOGINS: usize = 8;
 
-/// It has a password, and so no `Debug`.
+/// A client's credentials. It has a password, and so no `Debug`.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(super) struct Login {
     pub user: Option<String>,
@@ -34,7 +34,7 @@ impl SharedUsage {
 
 #[derive(Default)]
 pub(super) struct Usage {
-    /// Those that the server has accepted.
+    /// The logins that the server has accepted.
     pub logins: Vec<Login>,
     pub tables: BTreeMap<String, TableUsage>,
     /// Hashes of the keys and members whose last lookup found nothing.

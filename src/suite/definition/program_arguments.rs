@@ -39,7 +39,8 @@ impl ProgramSpec {
         [&self.command, &self.migrate].into_iter().chain(self.store_commands())
     }
 
-    /// It covers all commands together, so that no argument can be guessed alone.
+    /// A digest that stands for the arguments. It covers all commands together, so that no argument
+    /// can be guessed alone.
     pub(crate) fn arguments_reference(&self) -> String {
         let commands = json!([self.command, self.migrate, self.probes, self.reset]);
         format!("{REFERENCE_START}{}}}", &sha256_of(commands.to_string().as_bytes())[..16])

@@ -21,7 +21,8 @@ const DEFAULT_VARIABLES: [(&str, &str); 11] = [
 ];
 
 impl ProgramSpec {
-    /// It gets start-up options in addition to the user's own, which it keeps if it is turned off.
+    /// The variable that gets start-up options in addition to the user's own, which it keeps if it
+    /// is turned off.
     pub(crate) const JVM_VARIABLE: &'static str = "JAVA_TOOL_OPTIONS";
 
     /// The values that `unset_env` takes.

@@ -3,7 +3,7 @@
 
 /// The message placeholders for the event id: as a string, an integer and a UUID.
 pub(crate) const EVENT_ID_PLACEHOLDERS: [&str; 3] = ["event", "integer", "uuid"];
-/// Those for the time: in RFC 3339, and as milliseconds and seconds since 1970.
+/// The placeholders for the time: in RFC 3339, and as milliseconds and seconds since 1970.
 pub(crate) const TIME_PLACEHOLDERS: [&str; 3] = ["now", "now_ms", "now_s"];
 pub(crate) const MESSAGE_PLACEHOLDERS: [&str; 8] =
     ["event", "integer", "uuid", "key", "amount", "now", "now_ms", "now_s"];
@@ -29,7 +29,8 @@ pub(crate) const COMMAND_PLACEHOLDERS: [&str; 17] = [
     "state_dir",
 ];
 
-/// It works in the same places, if the program has a registry.
+/// The placeholder for the schema registry. It works in the same places, if the program has a
+/// registry.
 pub(crate) const REGISTRY: &str = "registry";
 
 /// `{!key}` is the text `{key}`. Unlike a backslash, this character is valid in a JSON string.

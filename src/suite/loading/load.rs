@@ -56,7 +56,7 @@ pub(crate) fn load<P: AsRef<Path>>(paths: &[P]) -> LoadedFiles {
     load_with_notes(paths).0
 }
 
-/// Also returns a note for each path that was skipped.
+/// Loads suites, and returns a note for each path that was skipped.
 pub(crate) fn load_with_notes<P: AsRef<Path>>(paths: &[P]) -> (LoadedFiles, Vec<String>) {
     let (mut loaded, notes) = load_found(discover::search(paths));
     if let Some(path) = paths.first().filter(|_| loaded.files == 0 && loaded.problems.is_empty()) {

@@ -27,7 +27,7 @@ pub(super) fn describe_trigger(spec: &FrameSpec) -> String {
     }
 }
 
-/// Also confirms what follows the action: a SIGTERM, a handover or a kill.
+/// Confirms a frame fault, and what follows the action: a SIGTERM, a handover or a kill.
 pub(super) fn confirm(spec: &FrameSpec, stages: &Stages<'_>, history: &History) -> Receipt {
     let AffectedFrames { count, first } = affected_frames(spec, stages, history)?;
     let incomplete = |reason: Unconfirmed| reason.after(&first);

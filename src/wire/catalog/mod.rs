@@ -55,7 +55,7 @@ pub(crate) enum Effect {
     Rejected,
     /// The broker carries it out all the same.
     Applied,
-    /// It is rejected, and its connection then closes.
+    /// The request is rejected, and its connection then closes.
     Disconnected,
 }
 
@@ -114,7 +114,7 @@ impl RequestKind {
         Self { former_errors, ..self }
     }
 
-    /// Those that a script may name. Only `errors` are generated.
+    /// The errors that a script may name. Only `errors` are generated.
     pub(crate) fn accepted_errors(&self) -> impl Iterator<Item = &'static ErrorKind> + use<> {
         self.errors.iter().chain(self.former_errors)
     }

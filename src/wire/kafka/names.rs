@@ -170,7 +170,8 @@ mod tests {
 
     use super::*;
 
-    /// Also parses every truncation of the request, which must not panic.
+    /// The names that a request uses. Also parses every truncation of the request, which must not
+    /// panic.
     fn uses<R: Request>(request: &R, version: i16) -> Vec<NameUse> {
         let mut frame = Vec::new();
         RequestHeader::default().encode(&mut frame, R::header_version(version)).unwrap();

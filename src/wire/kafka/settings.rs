@@ -113,7 +113,8 @@ mod tests {
 
     use super::*;
 
-    /// Also parses every truncation of the request, which must not panic.
+    /// The settings that a request shows. Also parses every truncation of the request, which must
+    /// not panic.
     fn settings<R: Request>(request: &R, version: i16) -> Option<Vec<ClientSetting>> {
         let mut frame = Vec::new();
         RequestHeader::default().encode(&mut frame, R::header_version(version)).unwrap();

@@ -19,7 +19,7 @@ const TRANSACTION_ID_LIMIT: usize = 200;
 /// The SQLSTATE of an error, and the server's message.
 pub(super) type Definition = (&'static str, &'static str);
 
-/// It concerns one record, but does not say that the record is invalid.
+/// An error that concerns one record, but does not say that the record is invalid.
 pub(super) const PERMISSION_DENIED: Definition =
     ("42501", "new row violates row-level security policy");
 

@@ -134,7 +134,7 @@ impl Level {
 #[derive(Debug, Default)]
 struct Names {
     tables: Vec<String>,
-    /// Those that a `WITH` defines.
+    /// The names that a `WITH` defines.
     subqueries: Vec<String>,
     functions: Vec<String>,
     reads_catalog: bool,

@@ -71,7 +71,7 @@ struct PendingRequest {
     /// An `Execute` ends with `CommandComplete`, the others with `ReadyForQuery`.
     is_execute: bool,
     autocommits: bool,
-    /// Those that no response has completed yet.
+    /// The operations that no response has completed yet.
     operations: Vec<FrameOperation>,
     events: Vec<String>,
 }

@@ -13,11 +13,11 @@ pub(super) enum StatementKind {
     Begin,
     Commit,
     Rollback,
-    /// It may change rows.
+    /// The statement may change rows.
     Write,
     /// `COPY … FROM STDIN`: its rows follow in separate messages.
     CopyIn,
-    /// It sets, releases or rolls back to a savepoint.
+    /// The statement sets, releases or rolls back to a savepoint.
     Savepoint,
     Other,
 }

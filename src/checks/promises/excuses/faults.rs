@@ -60,7 +60,8 @@ impl Builder<'_, '_> {
         }
     }
 
-    /// It begins at the first request that it affects, so one that never fired explains nothing.
+    /// Adds a request fault. It begins at the first request that it affects, so one that never
+    /// fired explains nothing.
     fn add_request_fault(&mut self, fault: &Call<'_>) {
         let trace = self.trace;
         let Some(first) = fault.disruptions.first() else { return };

@@ -40,7 +40,7 @@ pub(crate) struct Testimony {
     pub(crate) lack: Option<Lack>,
     /// Set if the run fails because an overlap does.
     pub(crate) race: Option<Box<Race>>,
-    /// Those of the overlaps, if this run can have had conflicts too.
+    /// The questions of the overlaps, if this run can have had conflicts too.
     pub(crate) questions: BTreeSet<Question>,
 }
 

@@ -28,7 +28,7 @@ const SKIPPED_STARTS: [&str; 8] = ["//", "/*", "*", "#", "import ", "from ", "us
 #[derive(Default)]
 pub(super) struct Names {
     pub(super) all: BTreeSet<String>,
-    /// Those at a place where a message is decoded.
+    /// The names at a place where a message is decoded.
     pub(super) decoded: BTreeSet<String>,
 }
 

@@ -45,7 +45,7 @@ enum Usage {
 pub(super) enum Input {
     /// The service's own files show that it consumes this type, and no other.
     Known(MessageType),
-    /// It may consume one of these, or none of them.
+    /// The service may consume one of these, or none of them.
     Unknown(Vec<MessageType>),
 }
 
@@ -132,7 +132,7 @@ fn uses_format(subject: &Subject, encoding: Encoding) -> bool {
     })
 }
 
-/// Those of the service's own files come first.
+/// Lists the repository's message types, starting with the service's own.
 fn defined_types(subject: &Subject) -> Vec<MessageType> {
     let mut documents = Documents::new(subject.repository);
     let mut found = Vec::new();

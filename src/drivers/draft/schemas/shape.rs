@@ -15,7 +15,7 @@ const MAX_EXPANSIONS: usize = 500;
 
 pub(super) enum Shape {
     Record(Vec<(String, Shape)>),
-    /// It gets one item, unless the item cannot be drafted.
+    /// A list, which gets one item, unless the item cannot be drafted.
     List(Option<Box<Shape>>),
     Text,
     Uuid,

@@ -40,7 +40,7 @@ pub(crate) struct OldVersion {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Checkout {
     pub directory: PathBuf,
-    /// Those of the service, its migration, redriver, relay and producer.
+    /// The commands of the service, its migration, redriver, relay and producer.
     pub commands: [Vec<String>; 5],
     pub env: BTreeMap<String, String>,
     pub schema: Option<String>,

@@ -35,7 +35,7 @@ pub(super) struct Combination {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Status {
     Runs,
-    /// It runs only with `--thorough`.
+    /// The combination is equivalent to another, so it runs only with `--thorough`.
     EquivalentTo(Combination),
     /// A pipeline runs it only with `--thorough`, although nothing stands for it.
     Deferred,

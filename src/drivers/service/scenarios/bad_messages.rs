@@ -30,7 +30,7 @@ const UNPARSABLE: &str = "{\"unparsable";
 const LATE_INTERVAL_MS: u32 = 1500;
 /// Of a larger message, this many fields are chosen at even distances.
 const MAX_BAD_FIELDS: u32 = 8;
-/// Those of the JSON order that is published without a template.
+/// The number of fields in the JSON order that is published without a template.
 const DEFAULT_FIELDS: u32 = 4;
 
 impl Scenarios<'_> {
@@ -79,8 +79,8 @@ impl Scenarios<'_> {
         Some(Candidate { is_default: !service.is_pipeline(), ..Candidate::new(scenario) })
     }
 
-    /// Also makes the held event the first of a backlog. The commit of an earlier one could
-    /// otherwise move the offset back, and so undo the early ACK.
+    /// Adds a kill, and makes the held event the first of a backlog. The commit of an earlier one
+    /// could otherwise move the offset back, and so undo the early ACK.
     fn add_kill(&self, scenario: &mut Scenario, mut kill: InteractionFault) {
         // The request need not come: a service may dead-letter the whole poll, or merge its events.
         RECOVERY_FAULT_ID.clone_into(&mut kill.id);

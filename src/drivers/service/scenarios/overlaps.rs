@@ -16,7 +16,7 @@ impl Scenarios<'_> {
         self.overlaps_at(self.behaviour.sharing.holds.iter().take(DEFAULT_HOLDS).copied().collect())
     }
 
-    /// Those that only `--thorough` runs.
+    /// The overlaps that only `--thorough` runs.
     pub(super) fn further_overlaps(&self) -> Planned {
         let holds = self.behaviour.sharing.holds.iter().take(MAX_HOLDS).skip(DEFAULT_HOLDS);
         self.overlaps_at(holds.copied().collect())

@@ -101,7 +101,8 @@ async fn publish_singly(context: &UnitContext) -> Result<(), EnvError> {
     Ok(())
 }
 
-/// It starts once the services have subscribed, and have handled their set-up messages.
+/// Waits for the producer, which starts once the services have subscribed, and have handled their
+/// set-up messages.
 pub(super) async fn wait_for_producer(context: &UnitContext) -> Result<(), EnvError> {
     let has_started = || async {
         let mut producers = context.unit.workers.iter().filter(|(_, s)| s.role == Role::Producer);

@@ -45,7 +45,7 @@ pub(super) struct MysqlDissector {
     prepared: BTreeMap<u32, Prepared>,
     pending: VecDeque<Request>,
     request_count: u64,
-    /// Those of the request that is being parsed.
+    /// The events that generated ids name in the request that is being parsed.
     events_by_generated_id: Vec<String>,
 }
 

@@ -79,7 +79,7 @@ pub(super) async fn sequences(client: &mut Client) -> Result<Vec<TableName>, Rea
     Ok(rows.into_iter().map(|[database, name]| TableName { database, name }).collect())
 }
 
-/// Those of a single column.
+/// Lists the foreign keys of a single column.
 pub(super) async fn foreign_keys(client: &mut Client) -> Result<Vec<ForeignKey>, ReadError> {
     let sql = format!(
         "SELECT table_schema, table_name, MIN(column_name), MIN(referenced_table_schema), \

@@ -5,7 +5,7 @@ use ring::digest::{Context, SHA1_FOR_LEGACY_USE_ONLY, SHA256, digest};
 
 pub(super) struct CertificateProof<'a> {
     pub nonce: &'a [u8],
-    /// Those that the client may have used.
+    /// The passwords that the client may have used.
     pub passwords: &'a [&'a str],
     /// Both are in DER.
     pub server_certificate: &'a [u8],

@@ -47,7 +47,7 @@ impl Endpoint {
 pub(super) struct Status {
     pub is_replica: bool,
     pub key_count: usize,
-    /// Those that have keys.
+    /// The databases that have keys.
     pub databases: Vec<usize>,
 }
 

@@ -30,9 +30,9 @@ pub(crate) struct Blame {
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum BlameReason {
-    /// It writes these tables, topics or endpoints, where the difference begins.
+    /// The service writes these tables, topics or endpoints, where the difference begins.
     FirstDifference(Vec<String>),
-    /// It alone has left messages unacknowledged, in this topic.
+    /// This service alone has left messages unacknowledged, in this topic.
     Backlog(String),
 }
 

@@ -70,7 +70,7 @@ fn parse(name: &str, source: &str) -> Result<File, LoadError> {
     })
 }
 
-/// Also returns the names of the imports that are not found.
+/// Loads a file's imports. Also returns the names of the imports that are not found.
 fn load_imports(root: File, roots: &[PathBuf]) -> Result<(Sources, BTreeSet<String>), LoadError> {
     let mut pending = root.file_descriptor_proto().dependency.clone();
     let mut sources = Sources(BTreeMap::from([(root.name().to_owned(), root)]));
@@ -97,7 +97,8 @@ fn load_imports(root: File, roots: &[PathBuf]) -> Result<(Sources, BTreeSet<Stri
     Ok((sources, missing))
 }
 
-/// Also removes all custom options, because these imports may declare any of them.
+/// Removes these imports from a file, and all custom options, because these imports may declare any
+/// of them.
 fn without_imports(
     mut file: FileDescriptorProto,
     names: &BTreeSet<String>,

@@ -254,7 +254,7 @@ pub(super) struct Service {
     handler: Vec<Part>,
     pub(super) spec: StateSpec,
     pub(super) histories: BTreeMap<String, Result<History, UnusableHistory>>,
-    /// Those that it has run.
+    /// The witness runs so far.
     pub(super) witnesses: Vec<WitnessRun>,
     pub(super) misses_turns: bool,
 }

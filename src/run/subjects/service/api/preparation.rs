@@ -95,7 +95,8 @@ async fn wait_until_listening(
     }
 }
 
-/// It is repeated, because a server can listen before its application is ready.
+/// Sends a start request. It is repeated, because a server can listen before its application is
+/// ready.
 async fn send_start_request(
     context: &UnitContext,
     route: Route<'_>,
