@@ -105,9 +105,9 @@ pub use crate::{
     drivers::pipeline::pins_lock::Lock,
     drivers::planning::worker_dirs::manifests as worker_manifests,
     effects::postgres::{EffectsDatabase, UnitDatabase, server_spec as postgres_spec, worker_url},
+    env::checkout::cache_folder,
     env::run_lock::LABEL_RUN,
     run::execute::NextAction,
     run::servers::{NO_ADDRESSES, server_spec},
     workers::build::{build as build_worker, lock_files_hash},
-    workers::cache::root as cache_root,
 };

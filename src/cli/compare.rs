@@ -12,6 +12,7 @@ use crate::reports::client_comparison::{ClientComparison, ComparisonRow};
 use crate::reports::json;
 use crate::saved::combine;
 use crate::saved::parts::SavedRun;
+use crate::user_file::real_path;
 use crate::verdict::CellReport;
 use crate::verdict::client_behaviour::ClientBehaviour;
 
@@ -35,7 +36,7 @@ pub(crate) fn compare(dirs: &[PathBuf], format: Format) -> u8 {
     let mut code = exit::OK;
     let mut seen = BTreeSet::new();
     for dir in dirs {
-        if !seen.insert(dir.canonicalize().unwrap_or_else(|_| dir.clone())) {
+        if !seen.insert(real_path(dir)) {
             let message = format!("cannot compare: {} is specified twice", dir.display());
             return output::fail(exit::USAGE, message);
         }

@@ -18,6 +18,7 @@ use crate::containers::engine::DockerEngine;
 use crate::containers::image::recipes_folder;
 use crate::drivers::planning::worker_dirs::manifest_paths;
 use crate::env::EnvError;
+use crate::env::checkout::cache_folder;
 use crate::env::run_lock::state_folder;
 use crate::env::settings::ServerSettings;
 use crate::suite::manifest;
@@ -106,7 +107,7 @@ pub(crate) async fn doctor(workers: &Path) -> u8 {
         let result = check_worker(&path).await;
         record(&path.display().to_string(), result);
     }
-    record("worker cache", check_writable(&cache::root()));
+    record("worker cache", check_writable(&cache_folder()));
     record("run locks", check_writable(&state_folder()));
     for (name, result) in check_compose(engine.as_ref().ok()).await {
         match result {

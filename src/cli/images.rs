@@ -12,6 +12,7 @@ use super::selection::{PlanArguments, SelectionArguments};
 use super::{exit, output};
 use crate::containers::engine::DockerEngine;
 use crate::containers::image::{self, ImageChoice, ResolvedImage};
+use crate::containers::server_logs::ServerLogs;
 use crate::drivers::Error;
 use crate::drivers::pipeline::{interrupt, pins_lock};
 use crate::drivers::planning::RunnablePlan;
@@ -142,7 +143,7 @@ pub(crate) async fn boot(plan: &Plan, choice: ImageChoice) -> u8 {
     let total = leases.len();
     let started = Instant::now();
     let (sender, mut events) = mpsc::unbounded_channel();
-    let servers = ServerPool::boot(leases, &setup, &sender);
+    let servers = ServerPool::start(leases, &setup, &sender, ServerLogs::default());
     let ready = servers.booted_servers().await;
     let elapsed_ms = started.elapsed().as_millis();
     // Closes the channel. `servers` holds a sender too, for servers that start later for one unit.

@@ -22,6 +22,7 @@ use crate::suite::Problem;
 use crate::suite::manifest::WorkerManifest;
 use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
+use crate::user_file::real_path;
 use crate::verdict::command::{shell_line, shell_quote, without_selection_options};
 
 /// Fails if the new run would replace the one that it repeats.
@@ -164,8 +165,4 @@ fn equivalent_command(
     words.extend(["--filter".to_owned(), filters.join(" or ")]);
     words.extend(["--out".to_owned(), options.out.display().to_string()]);
     words
-}
-
-fn real_path(path: &Path) -> PathBuf {
-    path.canonicalize().unwrap_or_else(|_| path.to_owned())
 }

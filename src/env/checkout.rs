@@ -16,7 +16,7 @@ pub(crate) fn root() -> Option<PathBuf> {
 }
 
 /// `$ACKPROOF_CACHE`, or else `ackproof` in the user's cache directory.
-pub(crate) fn cache_folder() -> PathBuf {
+pub fn cache_folder() -> PathBuf {
     let in_temp = || std::env::temp_dir().join(format!("ackproof-cache-{}", nix::unistd::getuid()));
     settings::folder_from_variable("ACKPROOF_CACHE")
         .or_else(|| settings::xdg_folder("XDG_CACHE_HOME", ".cache"))

@@ -221,7 +221,7 @@ pub(crate) async fn execute(
     let logs = ServerLogs::in_folder(setup.out.join("logs"));
     let servers = match shortcuts.kept_servers {
         Some(kept) => kept.pool(&setup.boot, &progress, logs.clone()),
-        None => ServerPool::boot_with_logs([], &setup.boot, &progress, logs.clone()),
+        None => ServerPool::start([], &setup.boot, &progress, logs.clone()),
     };
     leases.iter().for_each(|lease| servers.add_for(lease, &plan.units));
     let shared = Arc::new(SharedState::new(setup, servers.clone(), progress, stages.is_some())?);

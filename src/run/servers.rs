@@ -135,16 +135,8 @@ pub(crate) struct ServerReservation {
 
 impl ServerPool {
     /// Starts to boot all servers in parallel, except the dedicated ones.
-    pub(crate) fn boot(
-        leases: impl IntoIterator<Item = Lease>,
-        setup: &BootSetup,
-        progress: &ProgressSender,
-    ) -> Self {
-        Self::boot_with_logs(leases, setup, progress, ServerLogs::default())
-    }
-
-    /// Like [`Self::boot`], and saves the log of each server that fails to boot.
-    pub(crate) fn boot_with_logs(
+    /// Saves the log of each server that fails to boot.
+    pub(crate) fn start(
         leases: impl IntoIterator<Item = Lease>,
         setup: &BootSetup,
         progress: &ProgressSender,

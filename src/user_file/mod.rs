@@ -123,3 +123,8 @@ fn read_within_limit(file: File, kind: FileKind, size: u64) -> Result<Vec<u8>, R
     }
     Ok(bytes)
 }
+
+/// The path without symbolic links, or the path itself if it cannot be resolved.
+pub(crate) fn real_path(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| path.to_owned())
+}

@@ -10,7 +10,7 @@ use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 
 use super::content_hash;
-use crate::env::checkout;
+use crate::env::checkout::cache_folder;
 
 const CHECKSUM_FILE: &str = "artifact.sha256";
 
@@ -22,7 +22,7 @@ pub(crate) struct BuildCache {
 
 impl BuildCache {
     pub(crate) fn for_worker(worker: &str) -> Self {
-        Self::at(root().join("workers").join(worker))
+        Self::at(cache_folder().join("workers").join(worker))
     }
 
     pub(super) fn at(folder: PathBuf) -> Self {
@@ -124,11 +124,6 @@ fn artifact_in(entry: &Path) -> io::Result<Option<PathBuf>> {
         }
     }
     Ok(artifact)
-}
-
-/// The cache directory: `$ACKPROOF_CACHE`, or else `ackproof` in the user's cache directory.
-pub fn root() -> PathBuf {
-    checkout::cache_folder()
 }
 
 #[cfg(test)]

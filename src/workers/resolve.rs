@@ -4,10 +4,11 @@ use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
 use super::build::{probe_toolchain, wait_for_lock};
-use super::cache::{self, BuildCache};
+use super::cache::BuildCache;
 use super::content_hash;
 use super::releases::{WorkerBuildError, command_in};
 use crate::env::EnvError;
+use crate::env::checkout::cache_folder;
 use crate::evidence::hashing::sha256_of;
 use crate::process::tool;
 use crate::suite::manifest::{ClientReleases, WorkerManifest};
@@ -92,7 +93,7 @@ fn copy(from: &Path, to: &Path, parents: &[PathBuf]) -> io::Result<()> {
         return fs::copy(from, to).map(drop).map_err(with_path);
     }
     // In CI, the cache is often inside the checkout that is being copied.
-    if parents.contains(&real) || cache::root().canonicalize().is_ok_and(|root| root == real) {
+    if parents.contains(&real) || cache_folder().canonicalize().is_ok_and(|root| root == real) {
         return Ok(());
     }
     let mut parents = parents.to_vec();

@@ -8,6 +8,7 @@ use bollard::models::{Mount, MountType};
 
 use super::project::{FileSource, Project, Service, Volume};
 use crate::evidence::hashing::sha256_of;
+use crate::user_file::real_path;
 
 /// Where the images of common stores keep their data.
 const DATA_FOLDERS: [&str; 4] = ["/data", "/var/lib", "/var/log", "/bitnami"];
@@ -96,7 +97,7 @@ fn source_of_path(path: &Path) -> Source {
     if is_system_path(path) {
         return Source::System(path.to_owned());
     }
-    let original = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let original = real_path(path);
     let path = Path::new("host").join(original.strip_prefix("/").unwrap_or(&original));
     Source::Stored { path, origin: Origin::Host(original) }
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::names::has_word;
 use crate::containers::compose::project::Project;
+use crate::user_file::real_path;
 use crate::user_file::{self, FileKind};
 
 /// Bounds the time that a very large repository takes.
@@ -106,11 +107,6 @@ impl Repository {
         let path = self.relative(file);
         has_word(&path, &TEST_WORDS) && !path.contains("src/main/")
     }
-}
-
-/// Compose prints absolute paths, which may contain symlinks.
-pub(super) fn real_path(path: &Path) -> PathBuf {
-    path.canonicalize().unwrap_or_else(|_| path.to_owned())
 }
 
 pub(super) fn has_extension(file: &Path, extensions: &[&str]) -> bool {

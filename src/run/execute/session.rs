@@ -42,7 +42,7 @@ impl Executor {
         create_folder(&setup.out.join("histories"))?;
         create_folder(&setup.out.join("logs"))?;
         let logs = ServerLogs::in_folder(setup.out.join("logs"));
-        let servers = ServerPool::boot_with_logs([], &setup.boot, &progress, logs.clone());
+        let servers = ServerPool::start([], &setup.boot, &progress, logs.clone());
         let costly_slots = Some(Semaphore::new(setup.jobs.max(1)));
         let shared = SharedState::new(setup, servers, progress, false)?;
         let shared = Arc::new(SharedState { costly_slots, ..shared });

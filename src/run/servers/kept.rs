@@ -36,7 +36,7 @@ impl KeptServers {
         logs: ServerLogs,
     ) -> ServerPool {
         let setup = BootSetup { labels: self.labels.clone(), ..setup.clone() };
-        let mut pool = ServerPool::boot_with_logs([], &setup, progress, logs);
+        let mut pool = ServerPool::start([], &setup, progress, logs);
         pool.launcher.kept = Some(self.clone());
         pool
     }

@@ -336,22 +336,6 @@ impl Rule {
         }
     }
 
-    /// Whether the rule comes from the delivery contract, so that its problems cite a clause.
-    pub fn is_contract_rule(self) -> bool {
-        matches!(
-            self,
-            Self::RedeliveryUnchecked
-                | Self::DedupWindow
-                | Self::PolicyNeedsShared
-                | Self::AbsenceWithoutProof
-                | Self::FewerPartitions
-                | Self::FaultUnobserved
-                | Self::CheckUntested
-                | Self::PhaseNeverEnds
-                | Self::StallNeverEnds
-        )
-    }
-
     /// Whether the rule concerns one key or value, so that the rest of the file can be parsed.
     pub(crate) fn concerns_single_entry(self) -> bool {
         matches!(self, Self::UnknownKey | Self::MissingKey | Self::UnknownWord | Self::WrongType)

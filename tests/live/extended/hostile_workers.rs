@@ -69,7 +69,7 @@ fn hostile_workers_are_reported_and_the_reports_stay_readable() {
 
 /// No later run would reuse these builds.
 fn remove_from_build_cache(worker: &str) {
-    let directory = ackproof::internals::cache_root().join("workers").join(worker);
+    let directory = ackproof::internals::cache_folder().join("workers").join(worker);
     fs::remove_dir_all(&directory)
         .unwrap_or_else(|error| panic!("{}: {error}", directory.display()));
 }

@@ -59,15 +59,26 @@ fn golden_files_cover_every_rule_and_name_no_unknown_rule() {
     }
 }
 
+/// The rules that come from the delivery contract, so that their problems cite a clause.
+const CONTRACT_RULES: [Rule; 9] = [
+    Rule::RedeliveryUnchecked,
+    Rule::DedupWindow,
+    Rule::PolicyNeedsShared,
+    Rule::AbsenceWithoutProof,
+    Rule::FewerPartitions,
+    Rule::FaultUnobserved,
+    Rule::CheckUntested,
+    Rule::PhaseNeverEnds,
+    Rule::StallNeverEnds,
+];
+
 /// The two fixtures are on either side of the rule's boundary.
 #[test]
 fn every_contract_rule_has_an_invalid_and_a_valid_fixture() {
-    let contract_rules = Rule::ALL.iter().filter(|rule| rule.is_contract_rule());
-    assert!(contract_rules.clone().count() >= 7);
-    for rule in contract_rules {
+    for rule in CONTRACT_RULES {
         let invalid = validate_command(&[format!("{INVALID}/{rule}.yaml")]);
         let broken: Vec<Rule> = invalid.problems.iter().map(|problem| problem.rule).collect();
-        assert_eq!(broken, [*rule], "{}", invalid.text());
+        assert_eq!(broken, [rule], "{}", invalid.text());
         assert!(invalid.problems[0].note.is_some(), "`{rule}` names no clause");
         let valid = validate_command(&[format!("{VALID}/{rule}.yaml")]);
         assert_eq!(valid.scenarios, 1, "{}", valid.text());

@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::super::error::LoadError;
 use super::super::files::{extension_of, read_text};
 use super::super::json::without_comments;
+use crate::user_file::real_path;
 
 /// The attributes that hold further schemas.
 pub(super) const PARTS: [&str; 4] = ["type", "fields", "items", "values"];
@@ -50,7 +51,7 @@ pub(super) fn read_schema(file: &Path) -> Result<(String, Value), LoadError> {
 
 impl Catalog {
     pub(super) fn new(file: &Path, schema: &Value, folders: &[PathBuf]) -> Self {
-        let file = file.canonicalize().unwrap_or_else(|_| file.to_owned());
+        let file = real_path(file);
         let mut catalog = Self {
             definitions: Vec::new(),
             unsearched: places(&file, folders).into_iter(),
