@@ -20,6 +20,7 @@ pub use crate::evidence::event::{
 pub use crate::evidence::hashing::{sha256_of, sha256_of_file};
 pub use crate::evidence::source::{HistorySource, UnusableHistory};
 pub use crate::names::identity::Trial;
+pub use crate::names::setup_failure::SetupFailure;
 pub use crate::names::{
     BrokerKind, CallOutcome, EventSet, EvidenceSource, Failpoint, ID_PATTERN, Level, Operation,
     Properties, Role, RowStatus, ServerKind, TopicRole, serialized_name,

@@ -15,6 +15,7 @@ pub(crate) mod properties;
 pub(crate) mod pulsar_node;
 pub(crate) mod semantics;
 pub(crate) mod setting_names;
+pub(crate) mod setup_failure;
 pub(crate) mod syntax;
 pub(crate) mod unique_names;
 

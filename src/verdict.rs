@@ -48,7 +48,6 @@ pub(crate) mod script;
 mod self_reports;
 pub(crate) mod series;
 mod server_config;
-pub(crate) mod setup_failure;
 mod slowness;
 pub(crate) mod state;
 mod sweep_coverage;

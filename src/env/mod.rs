@@ -24,6 +24,7 @@ pub(crate) mod settings;
 pub(crate) mod tls;
 
 use crate::evidence::event::Process;
+use crate::names::setup_failure::SetupFailure;
 
 /// A failure of the test environment, such as Docker, a server or a process.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -33,11 +34,16 @@ pub struct EnvError {
     pub(crate) what: String,
     /// The cause and, where known, the fix.
     pub(crate) detail: String,
+    pub(crate) setup_failure: Option<SetupFailure>,
 }
 
 impl EnvError {
     pub fn new(context: impl Into<String>, detail: impl std::fmt::Display) -> Self {
-        Self { what: context.into(), detail: detail.to_string() }
+        Self { what: context.into(), detail: detail.to_string(), setup_failure: None }
+    }
+
+    pub(crate) fn with_setup_failure(self, failure: SetupFailure) -> Self {
+        Self { setup_failure: Some(failure), ..self }
     }
 }
 

@@ -37,6 +37,7 @@ pub use self::read::{AuditRow, LogEntry, ReadKind, TopicCounts};
 pub(crate) use self::table::Table;
 pub(crate) use self::trace::{CommittedWrite, TracedStep};
 use super::cursor::Cursor;
+use crate::names::setup_failure::SetupFailure;
 use crate::names::{
     CallOutcome, Cause, Failpoint, Operation, Position, Properties, Role, RowStatus, ServerKind,
     TopicRole,
@@ -368,7 +369,13 @@ pub enum Event {
     /// time that the hypervisor stole during the unit.
     Health { largest_gap_us: u64, load_1m: f64, steal_ticks: u64 },
     /// An error that leaves the evidence incomplete. `place` names the failed step or component.
-    Trouble { cause: Cause, place: String, detail: String },
+    Trouble {
+        cause: Cause,
+        place: String,
+        detail: String,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        setup_failure: Option<SetupFailure>,
+    },
     /// The last record, with the number of records before it. A history without it is incomplete.
     Sealed { records: u64 },
 }

@@ -365,14 +365,14 @@ impl UnitContext {
 
 /// Ends the scenario early, and records why its evidence is incomplete.
 pub(crate) fn abort(context: &UnitContext, cause: Cause, place: &str, detail: String) {
-    context.progress().abort_at(place, &detail);
-    context.recorder.record(Event::Trouble { cause, place: place.to_owned(), detail });
+    abort_with(context, ClassifiedError { cause, error: EnvError::new(place, detail) });
 }
 
 /// Like [`abort`], for an error that already has its cause.
 pub(super) fn abort_with(context: &UnitContext, problem: ClassifiedError) {
-    let EnvError { what, detail } = problem.error;
-    abort(context, problem.cause, &what, detail);
+    let EnvError { what: place, detail, setup_failure } = problem.error;
+    context.progress().abort_at(&place, &detail);
+    context.recorder.record(Event::Trouble { cause: problem.cause, place, detail, setup_failure });
 }
 
 /// Counts a delivery, and halts the unit at its delivery cap, which ends endless redelivery.

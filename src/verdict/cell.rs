@@ -18,6 +18,7 @@ use crate::checks::{Finding, format_count};
 use crate::evidence::History;
 use crate::evidence::event::{AttestedComponent, Event};
 use crate::names::identity::UnitId;
+use crate::names::setup_failure::SetupFailure;
 use crate::names::{Cause, EvidenceSource, Outcome, ServerKind};
 use crate::plan::{Cell, ClientPin, Expectation};
 
@@ -29,15 +30,20 @@ struct Verdict {
     cause: Option<Cause>,
     reason: String,
     expected_loss: Option<String>,
+    setup_failure: Option<SetupFailure>,
 }
 
 impl Verdict {
     fn new(outcome: Outcome, reason: String) -> Self {
-        Self { outcome, cause: None, reason, expected_loss: None }
+        Self { outcome, cause: None, reason, expected_loss: None, setup_failure: None }
     }
 
     fn inconclusive(problem: EvidenceProblem) -> Self {
-        Self { cause: Some(problem.cause), ..Self::new(Outcome::Inconclusive, problem.reason) }
+        Self {
+            cause: Some(problem.cause),
+            setup_failure: problem.setup_failure,
+            ..Self::new(Outcome::Inconclusive, problem.reason)
+        }
     }
 
     fn prepend_pass_rate(&mut self, rate: &RateReport) {
@@ -82,7 +88,8 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
     let obstacle = obstacle.or_else(|| questions::obstacle(cell, units));
     let mut verdict = decide(cell, units, obstacle, &known, &details.anomalies)
         .unwrap_or_else(Verdict::inconclusive);
-    let notes = CellNotes::of(cell, units, verdict.outcome);
+    let setup_failure = verdict.setup_failure;
+    let notes = CellNotes { setup_failure, ..CellNotes::of(cell, units, verdict.outcome) };
     if let Some(subject) = subject
         && verdict.outcome != Outcome::Inconclusive
         && fault_free_failure.is_none()

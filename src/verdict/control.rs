@@ -28,8 +28,8 @@ pub(super) fn judge_control(
                     .reason
                     .insert_str(0, &format!("it stopped at `limits.deliveries` ({cap}); "));
             }
-            let cell_reason = format!("negative control {}: {}", control.id, problem.reason);
-            (problem.reason, Some(EvidenceProblem::new(problem.cause, cell_reason)))
+            let of_cell = problem.in_unit(&format!("negative control {}", control.id));
+            (problem.reason, Some(of_cell))
         }
     };
     let finding = expected_failures(control, judged)

@@ -15,6 +15,7 @@ pub(crate) use crate::checks::caveat::Caveat;
 use crate::checks::state::questions::Question;
 use crate::checks::state::risks::policy::{AllowEntry, Consequence};
 use crate::names::Outcome;
+use crate::names::setup_failure::SetupFailure;
 use crate::plan::Cell;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -29,6 +30,8 @@ pub(crate) struct CellNotes {
     pub(crate) allow_entries: Vec<(AllowEntry, Consequence)>,
     pub(crate) refusals: Refusals,
     pub(crate) ground: Option<LocatedGround>,
+    /// Set if such a failure has made the cell inconclusive.
+    pub(crate) setup_failure: Option<SetupFailure>,
     /// Under `try --against`, how the old version fared in a scenario that did not pass.
     pub(crate) old_version: Option<&'static str>,
     /// The findings and risks that only the new version has, if the outcomes do not differ.

@@ -64,9 +64,7 @@ impl<'a> Repetitions<'a> {
             return UnitStatus::Invalid(self.missing_unit());
         }
         for (run, status) in self.runs.iter().zip(statuses) {
-            let with_unit_id = |problem: EvidenceProblem| {
-                EvidenceProblem::new(problem.cause, format!("{}: {}", run.unit.id, problem.reason))
-            };
+            let with_unit_id = |problem: EvidenceProblem| problem.in_unit(&run.unit.id);
             match status {
                 UnitStatus::Invalid(problem) => return UnitStatus::Invalid(with_unit_id(problem)),
                 UnitStatus::Inconclusive(problem) => {

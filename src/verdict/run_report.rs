@@ -41,6 +41,7 @@ pub fn judge(evidence: RunEvidence<'_>, root_hash: &str) -> RunReport {
         let comparison = old_versions.get(&cell.id).cloned().unwrap_or_default();
         report.notes = CellNotes {
             ground: super::grounds::of_cell(cell, report, &units),
+            setup_failure: report.cause.and(report.notes.setup_failure),
             old_version: comparison.text,
             only_new: comparison.only_new,
             acceptances: super::known_issues::acceptances(cell, report, run),

@@ -11,6 +11,7 @@ use crate::evidence::History;
 use crate::evidence::event::{
     AttestedComponent, Event, Exit, FaultStage, FaultStep, PlannedEvent, Process, SettleStep,
 };
+use crate::names::setup_failure::SetupFailure;
 use crate::names::{Cause, ServerKind};
 use crate::plan::Unit;
 use crate::suite::server_pin;
@@ -27,11 +28,31 @@ pub(super) struct EvidenceProblem {
     pub is_missing_evidence: bool,
     /// Set if there is more to know than the cause and the reason.
     pub ground: Option<Box<Ground>>,
+    pub setup_failure: Option<SetupFailure>,
 }
 
 impl EvidenceProblem {
     pub(super) fn new(cause: Cause, reason: impl Into<String>) -> Self {
-        Self { cause, reason: reason.into(), is_missing_evidence: false, ground: None }
+        Self {
+            cause,
+            reason: reason.into(),
+            is_missing_evidence: false,
+            ground: None,
+            setup_failure: None,
+        }
+    }
+
+    /// For a reason that may quote the error of a worker's client library.
+    fn quoting_client(cause: Cause, reason: String) -> Self {
+        let is_setup = matches!(cause, Cause::Environment | Cause::RunnerError);
+        let setup_failure = SetupFailure::of_client_error(&reason).filter(|_| is_setup);
+        Self { setup_failure, ..Self::new(cause, reason) }
+    }
+
+    /// The same cause, with a reason that first names the unit that had it.
+    pub(super) fn in_unit(&self, unit: &str) -> Self {
+        let reason = format!("{unit}: {}", self.reason);
+        Self { setup_failure: self.setup_failure, ..Self::new(self.cause, reason) }
     }
 
     pub(super) fn with_ground(self, ground: Ground) -> Self {
@@ -270,8 +291,10 @@ fn full_disks(history: &History) -> Vec<EvidenceProblem> {
 }
 
 fn recorded_error(event: &Event) -> Option<EvidenceProblem> {
-    let Event::Trouble { cause, place, detail } = event else { return None };
-    let problem = EvidenceProblem::new(*cause, format!("{place}: {detail}"));
+    let Event::Trouble { cause, place, detail, setup_failure } = event else { return None };
+    let mut problem = EvidenceProblem::quoting_client(*cause, format!("{place}: {detail}"));
+    let recorded = setup_failure.or_else(|| SetupFailure::of_older_error(*cause, &problem.reason));
+    problem.setup_failure = recorded.or(problem.setup_failure);
     if place == "program" && *cause == Cause::NothingExamined {
         return Some(problem.with_ground(Ground::UnusableService(detail.clone())));
     }
@@ -320,7 +343,7 @@ fn worker_failure(unit: &Unit, history: &History, event: &Event) -> Option<Evide
     match event {
         Event::WorkerMisbehaved { process, what: violation, .. } => {
             let reason = format!("{process} violated the protocol: {violation}");
-            Some(EvidenceProblem::new(Cause::RunnerError, reason))
+            Some(EvidenceProblem::quoting_client(Cause::RunnerError, reason))
         }
         Event::WorkerExited { process, exit, signalled_by_us: None } => {
             // Signal 9 is reported as a lack of memory. A service that exits is restarted, and
@@ -337,7 +360,7 @@ fn worker_failure(unit: &Unit, history: &History, event: &Event) -> Option<Evide
                 Some(error) => format!("{process} exited with an error: {error}"),
                 None => format!("{process} exited unexpectedly with {exit}"),
             };
-            Some(EvidenceProblem::new(Cause::Environment, reason))
+            Some(EvidenceProblem::quoting_client(Cause::Environment, reason))
         }
         _ => None,
     }

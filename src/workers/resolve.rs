@@ -10,6 +10,7 @@ use super::releases::{WorkerBuildError, command_in};
 use crate::env::EnvError;
 use crate::env::checkout::cache_folder;
 use crate::evidence::hashing::sha256_of;
+use crate::names::setup_failure::SetupFailure;
 use crate::process::tool;
 use crate::suite::manifest::{ClientReleases, WorkerManifest};
 
@@ -53,7 +54,8 @@ pub(super) async fn resolve_in(
             };
             let tag = tool::process_tag(&format!("resolve/{}", manifest.name));
             let result = tool::run(&failure, tag, command_in(&releases.resolve, &draft)).await;
-            result.map_err(WorkerBuildError::Fetch)?;
+            let setup_failure = releases.local.is_none().then_some(SetupFailure::ClientFetch);
+            result.map_err(|error| WorkerBuildError::Fetch(EnvError { setup_failure, ..error }))?;
             let source = cache.store(&key, &draft).map_err(error)?;
             cache.seal(&key, &source).map_err(error)?;
             source

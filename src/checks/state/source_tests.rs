@@ -128,6 +128,7 @@ fn a_finished_run_of_an_unusable_service_is_no_reference() {
         cause: crate::names::Cause::NothingExamined,
         place: String::from("program"),
         detail: String::from("crashed 5 times"),
+        setup_failure: None,
     };
     let reference = history_from(&tables, None, &[trouble]);
     let finding = spec.compare(&reference, [&reference; 2], false, SettingNames::FLAGS).0;

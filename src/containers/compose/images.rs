@@ -16,8 +16,8 @@ use crate::containers::run_tags;
 use crate::env::docker::inspect_image;
 use crate::env::{EnvError, round};
 use crate::evidence::secrets::redact_log;
+use crate::names::setup_failure::SetupFailure;
 use crate::process::tool;
-use crate::verdict::setup_failure::SetupFailure;
 
 const SOURCE: &str = "compose";
 
@@ -52,8 +52,11 @@ pub(crate) async fn obtain_for(
 ) -> Result<Image, EnvError> {
     static OBTAINED: Mutex<Obtained> = Mutex::const_new(BTreeMap::new());
     let mut obtained = OBTAINED.lock().await;
-    let context = format!("{}`{}`", SetupFailure::ComposeImage.marker(), service.name);
-    let failed = |error: EnvError| EnvError::new(&context, redact_log(&error.to_string()));
+    let context = format!("image of Compose service `{}`", service.name);
+    let failed = |error: EnvError| {
+        let failure = error.setup_failure.unwrap_or(SetupFailure::ComposeImage);
+        EnvError::new(&context, redact_log(&error.to_string())).with_setup_failure(failure)
+    };
     let builds = service.build.iter().flat_map(Build::with_bases).map(Some);
     let mut kept_name = String::new();
     for build in builds.chain(service.build.is_none().then_some(None)) {
@@ -70,7 +73,9 @@ pub(crate) async fn obtain_for(
         kept_name = obtained[&key].clone().map_err(failed)?;
     }
     let inspected = inspect_image(engine.docker(), &kept_name).await;
-    let image = inspected.map_err(|error| EnvError::new(&context, error))?;
+    let image = inspected.map_err(|error| {
+        EnvError::new(&context, error).with_setup_failure(SetupFailure::ComposeImage)
+    })?;
     let config = image.config.unwrap_or_default();
     Ok(Image {
         id: image.id.unwrap_or(kept_name),
@@ -110,7 +115,8 @@ async fn build_for(
     platform: Option<&str>,
 ) -> Result<(), EnvError> {
     let command = build_command(build, platform).map_err(|error| EnvError::new("build", error))?;
-    tool::run("build", unique_tag("compose"), command).await?;
+    let built = tool::run("build", unique_tag("compose"), command).await;
+    built.map_err(|error| error.with_setup_failure(SetupFailure::ImageBuild))?;
     if platform.is_some() {
         let found = find(engine, &build.image_name(), SOURCE).await;
         found.map_err(|reason| EnvError::new("build", reason))?;

@@ -9,11 +9,11 @@ use crate::checks::{Finding, FindingResult, format_count, format_ids};
 use crate::evidence::event::decision::GiveUp;
 use crate::names::Cause;
 use crate::names::identity::TRY_PROPERTY;
+use crate::names::setup_failure::SetupFailure;
 use crate::reports::wording;
 use crate::verdict::CellReport;
 use crate::verdict::grounds::Ground;
 use crate::verdict::notes::CellNotes;
-use crate::verdict::setup_failure::SetupFailure;
 
 const UNJUDGED: &str = "the result cannot be judged";
 const RUN_ALONE: &str = "run the scenario alone; if that ends the same, read its log in the report";
@@ -49,7 +49,7 @@ pub(super) fn explain(cell: &CellReport) -> Explanation {
     let cause = if let Some(Ground::Other(cause, _)) = ground { Some(*cause) } else { cell.cause };
     let (headline, next_step) = match (ground, cause) {
         (None, _) => ("the evidence allows no verdict", usual_step),
-        _ if SetupFailure::of(cell).is_some() => ("the test could not be set up", usual_step),
+        _ if cell.notes.setup_failure.is_some() => ("the test could not be set up", usual_step),
         (Some(Ground::UnusableService(_)), _) => ("the service cannot be tested", CORRECT_SERVICE),
         (Some(Ground::ProxyBypass(_)), _) => ("faults cannot reach the service", USE_PROXIES),
         (Some(Ground::UnnoticedLoss(_)), _) => ("a lost event would go unnoticed", COMPARE_EFFECTS),
@@ -115,7 +115,7 @@ fn step_for_incomparable(reason: &Incomparable) -> &'static str {
 pub(super) fn brief_reason(cell: &CellReport) -> Option<String> {
     let notes = notes_of(cell)?;
     let reason = match &notes.ground.as_ref()?.ground {
-        _ if SetupFailure::of(cell) == Some(SetupFailure::TransactionDenied) => {
+        _ if cell.notes.setup_failure == Some(SetupFailure::TransactionDenied) => {
             String::from("the scenario publishes in transactions, which the cluster's ACLs deny")
         }
         Ground::UnusableService(text) | Ground::Stall(text) | Ground::Other(_, text) => {

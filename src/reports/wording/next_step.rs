@@ -4,15 +4,15 @@ use crate::checks::FindingResult;
 use crate::names::Cause;
 use crate::names::identity::TRY_PROPERTY;
 use crate::names::setting_names::SettingNames;
+use crate::names::setup_failure::SetupFailure;
 use crate::verdict::CellReport;
-use crate::verdict::setup_failure::SetupFailure;
 
 /// The next step for an inconclusive cell.
 ///
 /// A unit records its servers' versions before it starts any worker. Once it has, the engine and
 /// the images are known to work, so `doctor` has nothing to add.
 pub(in crate::reports) fn next_step_for_cell(cell: &CellReport) -> Option<&'static str> {
-    if let Some(failure) = SetupFailure::of(cell) {
+    if let Some(failure) = cell.notes.setup_failure {
         return Some(next_step_for_setup(failure));
     }
     let servers_started = cell.server_attested.is_some() || cell.database_attested.is_some();

@@ -113,8 +113,8 @@ pub(super) async fn record(
 
     if let Err(ClassifiedError { cause, error }) = &outcome {
         shared.has_leftovers.fetch_or(started.is_some(), Ordering::SeqCst);
-        let place = error.what.clone();
-        task.recorder.record(Event::Trouble { cause: *cause, place, detail: error.detail.clone() });
+        let EnvError { what: place, detail, setup_failure } = error.clone();
+        task.recorder.record(Event::Trouble { cause: *cause, place, detail, setup_failure });
     }
     task.record_health(admitted, steal_ticks_before);
     let sealed = task.recorder.seal();

@@ -6,7 +6,7 @@ use std::fs;
 use tempfile::TempDir;
 
 use super::*;
-use crate::verdict::setup_failure::SetupFailure;
+use crate::names::setup_failure::SetupFailure;
 use crate::workers::build::lock_files_hash;
 use crate::workers::cache::BuildCache;
 use crate::workers::resolve::resolve_in;
@@ -68,7 +68,7 @@ async fn a_release_is_fetched_once_and_the_lock_covers_it() {
     let error = resolved_lock_hash(&variant, &dir, "cache").await.unwrap_err();
     assert!(matches!(error, WorkerBuildError::Fetch(_)), "{error}");
     assert!(error.to_string().starts_with("fetched 1.3.0 cannot be fetched"), "{error}");
-    assert!(error.to_string().contains(SetupFailure::ClientFetch.marker()), "{error}");
+    assert_eq!(error.into_error().setup_failure, Some(SetupFailure::ClientFetch));
     fs::write(dir.path().join("1.3.0"), "original").unwrap();
     let first = resolved_lock_hash(&variant, &dir, "cache").await.unwrap();
     assert_eq!(resolved_lock_hash(&variant, &dir, "second-cache").await.unwrap(), first);

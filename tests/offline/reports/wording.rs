@@ -2,11 +2,14 @@
 //! advice. Order and layout are left to the golden files.
 
 use ackproof::internals::{
-    ControlReport, Defect, Diagnostics, EvidenceSource, SourcedCount, render_html,
+    ControlReport, Defect, Diagnostics, Event, EvidenceSource, SetupFailure, SourcedCount,
+    render_html,
 };
 use ackproof::{Cause, CellReport, Outcome, RunReport};
 
 use super::{console_text, junit_text, markdown_text, sample};
+use crate::run_fixture::SUBJECT;
+use crate::run_fixture::assertions::judge_cell;
 
 /// The console and Markdown reports, each with its name.
 fn text_formats(report: &RunReport) -> [(&'static str, String); 2] {
@@ -202,27 +205,35 @@ fn events_left_out_of_the_checks_show_on_the_console() {
     }
 }
 
+/// The console report of a unit that recorded this error before any server had started.
+fn report_of_error(cause: Cause, detail: &str, setup_failure: Option<SetupFailure>) -> String {
+    let place = String::from("set-up");
+    let error = Event::Trouble { cause, place, detail: detail.to_owned(), setup_failure };
+    let mut cell = judge_cell(|run| run.edit_history(SUBJECT, |history| history.and(error)));
+    cell.server_attested = None;
+    cell.database_attested = None;
+    let mut report = sample("fail-with-lost-event");
+    report.cells = vec![cell];
+    console_text(&report)
+}
+
 #[test]
 fn failed_fetch_shows_the_tool_output_and_specific_advice() {
-    let mut report = sample("fail-with-lost-event");
-    let mut cell = report.cells.remove(0);
-    make_inconclusive(&mut cell, Cause::Toolchain);
-    cell.reason = String::from("client 2.3.99 cannot be fetched (pip):\n    no such version");
-    report.cells = vec![cell];
-    let [text, ..] = every_format(&report);
-    assert!(text.contains("\n  |    no such version\n"), "{text}");
-    assert!(text.contains("pin a published") && !text.contains("ackproof doctor"), "{text}");
+    let recorded = ("pip failed:\n    no such version", Some(SetupFailure::ClientFetch));
+    let older = ("client 2.3.99 cannot be fetched (pip):\n    no such version", None);
+    for (detail, failure) in [recorded, older] {
+        let text = report_of_error(Cause::Toolchain, detail, failure);
+        assert!(text.contains("\n  |    no such version\n"), "{text}");
+        assert!(text.contains("pin a published") && !text.contains("ackproof doctor"), "{text}");
+    }
 }
 
 #[test]
 fn failed_image_build_points_to_its_command() {
-    let mut report = sample("fail-with-lost-event");
-    let mut cell = report.cells.remove(0);
-    make_inconclusive(&mut cell, Cause::Environment);
-    cell.server_attested = None;
-    cell.database_attested = None;
-    cell.reason = String::from("image of Compose service `app`: build: `docker build .` failed");
-    report.cells = vec![cell];
-    let [text, ..] = every_format(&report);
-    assert!(text.contains("could not be built") && !text.contains("ackproof doctor"), "{text}");
+    let recorded = ("the build failed", Some(SetupFailure::ImageBuild));
+    let older = ("image of Compose service `app`: build: `docker build .` failed", None);
+    for (detail, failure) in [recorded, older] {
+        let text = report_of_error(Cause::Environment, detail, failure);
+        assert!(text.contains("could not be built") && !text.contains("ackproof doctor"), "{text}");
+    }
 }

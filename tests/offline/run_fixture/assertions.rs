@@ -86,5 +86,10 @@ pub fn add_duplicate_effect(history: HistoryBuilder) -> HistoryBuilder {
 
 /// The record of a problem that the runner had.
 pub fn trouble(cause: Cause) -> Event {
-    Event::Trouble { cause, place: String::from("somewhere"), detail: String::from("broke") }
+    Event::Trouble {
+        cause,
+        place: String::from("somewhere"),
+        detail: String::from("broke"),
+        setup_failure: None,
+    }
 }

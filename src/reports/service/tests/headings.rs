@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use super::{Cause, Outcome, Run, value};
+use crate::names::setup_failure::SetupFailure;
 use crate::reports::service::explanation::live_finding;
 use crate::reports::service::facts::ServiceFacts;
 use crate::verdict::grounds::{Ground, LocatedGround};
@@ -68,6 +69,7 @@ fn a_denied_transaction_names_the_acl_instead_of_the_log() {
         let cell = run.cell("replay");
         (cell.outcome, cell.cause) = (Outcome::Inconclusive, Some(Cause::Environment));
         cell.reason = format!("a fatal error: {error}; its stderr ends with: nothing");
+        cell.notes.setup_failure = SetupFailure::of_client_error(error);
         let ground = Ground::Other(Cause::Environment, cell.reason.clone());
         cell.notes.ground = Some(LocatedGround { ground, is_fault_free: false });
         let text = run.prose();

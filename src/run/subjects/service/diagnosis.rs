@@ -124,7 +124,7 @@ pub(super) fn report_unsubscribed(context: &UnitContext, waited: Duration) {
 /// Aborts a unit at once if its service could not be used in a fault-free run.
 pub(super) fn abort_if_known_unusable(context: &UnitContext, references: &[History]) {
     for event in references.iter().flat_map(History::events) {
-        if let Event::Trouble { cause, place, detail } = event
+        if let Event::Trouble { cause, place, detail, .. } = event
             && place == "program"
         {
             return abort(context, *cause, "program", detail.clone());
