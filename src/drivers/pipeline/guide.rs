@@ -1,7 +1,7 @@
 //! Orders the units of a `try` run so that a failure shows early: the scenarios that failed last
 //! time start first, and then those that find most bugs.
 //!
-//! `try` derives its scenarios while it runs, so the pipeline cannot know them in advance. It asks
+//! `try` derives its scenarios while it runs, so the runner cannot know them in advance. It asks
 //! the driver through the [`Guide`] trait whenever the plan grows.
 
 use std::collections::BTreeSet;
