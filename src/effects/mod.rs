@@ -17,7 +17,7 @@ use crate::env::EnvError;
 use crate::evidence::event::table::{Purpose, Table, TableKind};
 use crate::plan::Unit;
 use crate::suite::model::WorkerSpec;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 /// One store of effects, for one unit.
 #[async_trait]
@@ -46,16 +46,16 @@ pub(crate) trait Migrator: Sync {
         &self,
         worker: &str,
         spec: &WorkerSpec,
-        program: &ProgramSpec,
+        service: &ServiceSpec,
     ) -> Result<(), EnvError>;
 }
 
 /// Whether recording starts only after the services have, because they may create their tables.
 pub(crate) fn are_recorded_late(unit: &Unit) -> bool {
-    let creates_tables = |program: &ProgramSpec| {
-        program.schema.is_empty() && program.migrate.is_empty() && !program.effects.is_empty()
+    let creates_tables = |service: &ServiceSpec| {
+        service.schema.is_empty() && service.migrate.is_empty() && !service.effects.is_empty()
     };
-    unit.state_check().is_some() || unit.programs().any(creates_tables)
+    unit.state_check().is_some() || unit.services().any(creates_tables)
 }
 
 pub(crate) async fn activity(

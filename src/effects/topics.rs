@@ -126,11 +126,11 @@ impl Topics<'_> {
     /// The topics that services use besides the unit's source and DLQ, with placeholders unfilled.
     fn service_topics(&self) -> BTreeSet<&String> {
         let mut topics = BTreeSet::new();
-        for program in self.unit.programs() {
-            topics.extend(program.topics.iter().skip(1));
-            topics.extend(&program.outputs);
-            topics.extend(&program.retry_topic);
-            topics.extend(program.subscriptions.iter().map(|subscription| &subscription.topic));
+        for service in self.unit.services() {
+            topics.extend(service.topics.iter().skip(1));
+            topics.extend(&service.outputs);
+            topics.extend(&service.retry_topic);
+            topics.extend(service.subscriptions.iter().map(|subscription| &subscription.topic));
         }
         topics.extend(self.unit.further_dlqs());
         topics
@@ -161,7 +161,7 @@ impl Topics<'_> {
     ) -> Result<Vec<(Table, Vec<StoredMessage>)>, BrokerError> {
         let mut topics = Vec::new();
         let outputs: BTreeSet<_> =
-            self.unit.programs().flat_map(|program| &program.outputs).collect();
+            self.unit.services().flat_map(|service| &service.outputs).collect();
         for topic in outputs {
             let mut log = self.read_log(cache, &self.as_source(topic), TopicRole::Source).await?;
             for copy in (self.copies_in)(topic) {

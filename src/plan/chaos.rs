@@ -13,7 +13,7 @@ use crate::spec::chaos::{ChaosSpec, Environment, Step, StepFrame, StepKind};
 use crate::spec::cut::ServerRole;
 use crate::suite::effective_scenario::EffectiveScenario;
 use crate::suite::model::{WorkerSpec, Workload};
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::suite::vocabulary::PATTERN_WITHOUT_DATABASE;
 
 const CONTROL_EVENTS: u32 = 20;
@@ -38,8 +38,8 @@ impl Unit {
 }
 
 fn avoids_database(spec: &ChaosSpec, consumer: &WorkerSpec) -> bool {
-    let program = consumer.program.as_ref();
-    spec.seed.is_some() && program.is_some_and(ProgramSpec::has_only_outside_stores)
+    let service = consumer.program.as_ref();
+    spec.seed.is_some() && service.is_some_and(ServiceSpec::has_only_outside_stores)
 }
 
 fn needs_database(step: &Step) -> bool {

@@ -172,7 +172,7 @@ fn unmet_on_kafka(unit: &Unit, settings: &BrokerSettings) -> Option<String> {
     if unit.topology.has_broker_dlq() {
         return Some("a DLQ whose name starts with `dlq.` instead of the run's prefix".into());
     }
-    if unit.topology.has_share_group() && unit.programs().next().is_some() {
+    if unit.topology.has_share_group() && unit.services().next().is_some() {
         return Some("a service's share group, which the gateway cannot confine".into());
     }
     let session_ms = rejected_session_ms(unit, settings)?;

@@ -101,11 +101,11 @@ pub(super) fn unit_hashes(unit: &Unit, criteria: PassCriteria) -> [String; 2] {
     let mut topology = unit.topology.clone();
     let mut workers = unit.workers.clone();
     // A plan must have the same hashes before and after it is saved.
-    for program in workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
-        program.withhold_inputs();
-        program.withhold_arguments();
+    for service in workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
+        service.withhold_inputs();
+        service.withhold_arguments();
         // An older plan lacks it, and another password does not make another scenario.
-        program.written_arguments = None;
+        service.written_arguments = None;
     }
     let options = workers.values_mut().map(|worker| &mut worker.options);
     for by_broker in options.chain([&mut topology.server, &mut topology.settings]) {

@@ -68,7 +68,7 @@ use crate::suite::handler::{CRASH_EXIT_CODE, FATAL_EXIT_CODE};
 use crate::suite::manifest::MissingCapability;
 use crate::suite::model::{Limits, Phase, Topology, WorkerSpec, Workload};
 use crate::suite::problem::fail_on_errors;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::suite::version_range::VersionRange;
 pub use crate::suite::waits::ComputedWait;
 use crate::suite::{LoadedFiles, Problem, validate};
@@ -393,17 +393,17 @@ impl Unit {
         }
         let uses_retry_topic = |worker: &&WorkerSpec| {
             worker.uses_retry_topic()
-                || worker.program.as_ref().is_some_and(|program| program.retry_topic.is_some())
+                || worker.program.as_ref().is_some_and(|service| service.retry_topic.is_some())
         };
         self.workers.values().find(uses_retry_topic)?.destination.as_deref()
     }
 
-    pub(crate) fn programs(&self) -> impl Iterator<Item = &ProgramSpec> + Clone {
+    pub(crate) fn services(&self) -> impl Iterator<Item = &ServiceSpec> + Clone {
         self.workers.values().filter_map(|worker| worker.program.as_ref())
     }
 
     pub(crate) fn has_fixed_names(&self) -> bool {
-        self.programs().any(ProgramSpec::has_fixed_names) || self.is_pipeline()
+        self.services().any(ServiceSpec::has_fixed_names) || self.is_pipeline()
     }
 
     /// Whether one of the unit's checks needs this evidence.

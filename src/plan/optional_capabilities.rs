@@ -25,7 +25,7 @@ pub(super) fn missing_capability(
         let mut clients = manifests.filter_map(|manifest| manifest.clients.get(&target.broker));
         clients.find(|client| ClientPin::from_manifest(client) == producer.client)
     });
-    let programs = || scenario.workers.values().filter_map(|worker| worker.value.program.as_ref());
+    let services = || scenario.workers.values().filter_map(|worker| worker.value.program.as_ref());
     let holds_back_events = scenario.faults.iter().any(
         |fault| matches!(&fault.value, FaultSpec::Interaction(spec) if spec.holds_back_events()),
     );
@@ -41,7 +41,7 @@ pub(super) fn missing_capability(
             || (name == script::TOPICS_CAPABILITY && needs_topics)
             || (name == "streamed_workload" && (holds_back_events || is_overlap))
             || (name == "chosen_partition" && is_overlap)
-            || programs().flat_map(|program| &program.samples).any(|sample| sample.needs(name))
+            || services().flat_map(|service| &service.samples).any(|sample| sample.needs(name))
             || scenario
                 .workload
                 .attributes

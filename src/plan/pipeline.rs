@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::Unit;
 use crate::suite::model::{Topology, WorkerSpec};
 use crate::suite::pipeline::{Subscription, with_own_topics};
-use crate::suite::program::{ProgramSpec, fill_placeholders};
+use crate::suite::program::{ServiceSpec, fill_placeholders};
 
 impl Unit {
     pub(crate) fn is_pipeline(&self) -> bool {
@@ -14,7 +14,7 @@ impl Unit {
     }
 
     pub(crate) fn has_several_compose_services(&self) -> bool {
-        let specs = self.programs().filter_map(|program| program.compose.as_ref());
+        let specs = self.services().filter_map(|service| service.compose.as_ref());
         let mut names = specs.map(|spec| &spec.service);
         names.next().is_some_and(|first| names.any(|other| other != first))
     }
@@ -31,9 +31,9 @@ impl Unit {
 
     /// Whether a service gets events from several topics, which have no order among them.
     pub(crate) fn joins_topics(&self) -> bool {
-        let is_written = |topic: &String| self.programs().any(|one| one.outputs.contains(topic));
+        let is_written = |topic: &String| self.services().any(|one| one.outputs.contains(topic));
         self.workers.values().any(|worker| {
-            let subscriptions = worker.program.iter().flat_map(|program| &program.subscriptions);
+            let subscriptions = worker.program.iter().flat_map(|service| &service.subscriptions);
             let inputs = subscriptions.filter(|one| is_written(&one.topic)).count();
             inputs + usize::from(worker.destination.is_some()) > 1
         })
@@ -41,11 +41,11 @@ impl Unit {
 
     /// The setting that names the DLQ of the workload's topic.
     pub(crate) fn source_dlq(&self) -> Option<&String> {
-        self.source_services().find_map(|program| program.dlq.as_ref())
+        self.source_services().find_map(|service| service.dlq.as_ref())
     }
 
     /// The programs whose settings describe the workload and its topic.
-    pub(crate) fn source_services(&self) -> impl Iterator<Item = &ProgramSpec> {
+    pub(crate) fn source_services(&self) -> impl Iterator<Item = &ServiceSpec> {
         let workers = self.workers.values().filter(|worker| !worker.is_downstream());
         workers.filter_map(|worker| worker.program.as_ref())
     }
@@ -54,8 +54,8 @@ impl Unit {
     pub(crate) fn further_dlqs(&self) -> Vec<&String> {
         let in_topology = self.source_dlq();
         let downstream = self.workers.values().filter(|worker| worker.is_downstream());
-        let programs = downstream.filter_map(|worker| worker.program.as_ref());
-        let mut dlqs = Vec::from_iter(programs.filter_map(|program| program.dlq.as_ref()));
+        let services = downstream.filter_map(|worker| worker.program.as_ref());
+        let mut dlqs = Vec::from_iter(services.filter_map(|service| service.dlq.as_ref()));
         dlqs.retain(|dlq| Some(*dlq) != in_topology);
         dlqs.sort();
         dlqs.dedup();
@@ -80,16 +80,16 @@ pub(super) fn separate_downstream(
     }
 }
 
-fn subscribe_to_own_topics(program: &mut ProgramSpec, destination: &str) {
-    let group = program.group.get_or_insert_with(|| destination.to_owned()).clone();
-    let mut topics = std::mem::take(&mut program.topics);
+fn subscribe_to_own_topics(service: &mut ServiceSpec, destination: &str) {
+    let group = service.group.get_or_insert_with(|| destination.to_owned()).clone();
+    let mut topics = std::mem::take(&mut service.topics);
     let own_names = [("topic", topics[0].as_str()), ("group", group.as_str())];
-    for name in program.dlq.iter_mut().chain(&mut program.retry_topic) {
+    for name in service.dlq.iter_mut().chain(&mut service.retry_topic) {
         *name = fill_placeholders(name, &own_names);
     }
-    topics.extend(program.retry_topic.take());
+    topics.extend(service.retry_topic.take());
     let subscribe = |topic| Subscription { topic, group: Some(group.clone()) };
-    program.subscriptions.splice(..0, topics.into_iter().map(subscribe));
+    service.subscriptions.splice(..0, topics.into_iter().map(subscribe));
 }
 
 #[cfg(test)]

@@ -344,8 +344,8 @@ fn burst_unit(serial: &Unit, reference_ids: &[String]) -> Unit {
         let reads_source =
             |worker: &&mut WorkerSpec| worker.role == Role::Consumer && !worker.is_downstream();
         let consumers = unit.workers.values_mut().filter(reads_source);
-        for program in consumers.filter_map(|consumer| consumer.program.as_mut()) {
-            program.backlog = true;
+        for service in consumers.filter_map(|consumer| consumer.program.as_mut()) {
+            service.backlog = true;
         }
     }
     unit
@@ -388,7 +388,7 @@ fn reference_unit(subject: &Unit, baseline_id: &str) -> Option<Unit> {
         dlq.subscription = ResourcePresence::Created;
         unit.scope.redriver = Some(REDRIVER.to_owned());
     }
-    if unit.programs().all(|program| program.poison.is_none()) && unit.workload.bytes.is_empty() {
+    if unit.services().all(|service| service.poison.is_none()) && unit.workload.bytes.is_empty() {
         unit.workload.poison.clear();
     }
     unit.workload.marked.clear();
@@ -442,8 +442,8 @@ fn remove_traffic(unit: &mut Unit) {
     unit.workload.again.clear();
     // In one partition, a backlog only serves to put several events into one poll.
     if unit.topology.partitions == 1 {
-        for program in unit.workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
-            program.backlog = false;
+        for service in unit.workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
+            service.backlog = false;
         }
     }
 }

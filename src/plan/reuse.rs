@@ -26,7 +26,7 @@ impl Unit {
     }
 
     fn declared_source(&self) -> &str {
-        self.programs().find_map(|program| program.topics.first()).map_or("{topic}", String::as_str)
+        self.services().find_map(|service| service.topics.first()).map_or("{topic}", String::as_str)
     }
 
     fn copy_error_topics(&mut self, model: &Self) {
@@ -34,11 +34,11 @@ impl Unit {
         self.scope.redriver.clone_from(&model.scope.redriver);
         for (name, worker) in &mut self.workers {
             let declared = model.workers.get(name).and_then(|other| other.program.as_ref());
-            if let Some((program, declared)) = worker.program.as_mut().zip(declared) {
-                program.dlq.clone_from(&declared.dlq);
-                program.retry_topic.clone_from(&declared.retry_topic);
+            if let Some((service, declared)) = worker.program.as_mut().zip(declared) {
+                service.dlq.clone_from(&declared.dlq);
+                service.retry_topic.clone_from(&declared.retry_topic);
                 // Further retry topics are among the inputs.
-                program.topics.clone_from(&declared.topics);
+                service.topics.clone_from(&declared.topics);
             }
         }
     }

@@ -6,7 +6,7 @@ use super::{Plan, Unit, UnitRole};
 use crate::checks::state::StateSpec;
 use crate::checks::state::races::{Schedule, WitnessRun};
 use crate::names::Role;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 impl Unit {
     /// Set for an overlap and for a witness run.
@@ -42,15 +42,15 @@ impl Unit {
     }
 
     fn has_same_service(&self, other: &Self) -> bool {
-        let is_run_by_other = |wanted: &ProgramSpec| {
+        let is_run_by_other = |wanted: &ServiceSpec| {
             other
-                .programs()
-                .any(|program| program.command == wanted.command && program.env == wanted.env)
+                .services()
+                .any(|service| service.command == wanted.command && service.env == wanted.env)
         };
         self.broker == other.broker
             && self.server.pin == other.server.pin
             && self.database.pin == other.database.pin
-            && self.programs().all(is_run_by_other)
+            && self.services().all(is_run_by_other)
     }
 
     /// For an overlap, its pairs in order. For references with the keys in opposite orders, a
@@ -70,7 +70,7 @@ impl Unit {
     }
 
     fn has_one_topic(&self) -> bool {
-        self.programs().all(|program| program.topics.len() <= 1)
+        self.services().all(|service| service.topics.len() <= 1)
     }
 
     /// Only a redrive changes the order of such a unit.

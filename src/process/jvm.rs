@@ -12,9 +12,9 @@ use std::collections::BTreeMap;
 pub(crate) use self::error::FastStartError;
 pub(crate) use self::jar_command::JarCommand;
 pub(crate) use self::prepared_jar::PreparedJar;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
-const VARIABLE: &str = ProgramSpec::JVM_VARIABLE;
+const VARIABLE: &str = ServiceSpec::JVM_VARIABLE;
 /// The optimizing compiler costs more than it saves in a short life. Without it, the code cache
 /// would shrink to a fifth of this, its usual size.
 ///

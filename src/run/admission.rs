@@ -19,7 +19,7 @@ use crate::evidence::event::Event;
 use crate::evidence::store::find_history;
 use crate::names::Role;
 use crate::plan::{LeaseKind, Unit, UnitRole};
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 /// Added to the priority of each unit that is not urgent.
 const ORDINARY_PRIORITY: usize = usize::MAX / 2;
@@ -129,7 +129,7 @@ impl Admission {
         guard.exclusive.extend(self.lock_unknown_redriver(unit).await);
         if let Some(command) = command_of(unit) {
             let may_have_fixed_port = unit.is_reference()
-                && unit.programs().any(|program| !program.is_compose_service())
+                && unit.services().any(|service| !service.is_compose_service())
                 && self.fixed_ports.lock().get(&command).copied().unwrap_or(!is_urgent);
             if runs_alone || may_have_fixed_port {
                 guard.exclusive.push(self.named_lock(command).write_owned().await);
@@ -255,7 +255,7 @@ fn needs_broker_to_itself(unit: &Unit) -> bool {
 
 /// Identifies the unit's service.
 fn command_of(unit: &Unit) -> Option<String> {
-    unit.programs().next().map(identify)
+    unit.services().next().map(identify)
 }
 
 /// Identifies the unit's redriver if it can collide with another. A Kafka group spans the topics of
@@ -266,8 +266,8 @@ fn redrive_command(unit: &Unit) -> Option<String> {
     redriver.program.as_ref().filter(|_| can_collide).map(identify)
 }
 
-fn identify(program: &ProgramSpec) -> String {
-    format!("{:?} {:?} {:?}", program.image, program.directory, program.command)
+fn identify(service: &ServiceSpec) -> String {
+    format!("{:?} {:?} {:?}", service.image, service.directory, service.command)
 }
 
 /// Whether a unit of a plain service needs only a job slot and a share of the servers.
@@ -282,29 +282,29 @@ pub(super) fn can_start_early(unit: &Unit) -> bool {
     is_short
         && shares_servers
         && !is_declared_to_run_alone(unit)
-        && unit.programs().all(|program| program.compose.is_none())
+        && unit.services().all(|service| service.compose.is_none())
 }
 
 /// Whether the unit would collide with another on the shared server, over a database or user name.
 pub(super) fn needs_database_server(unit: &Unit) -> bool {
     let has_fixed_name =
-        |program: &ProgramSpec| program.database_name.is_some() || program.database_user.is_some();
+        |service: &ServiceSpec| service.database_name.is_some() || service.database_user.is_some();
     unit.database_lease == LeaseKind::Shared
-        && unit.programs().any(has_fixed_name)
+        && unit.services().any(has_fixed_name)
         && !is_declared_to_run_alone(unit)
 }
 
 pub(crate) fn is_declared_to_run_alone(unit: &Unit) -> bool {
-    unit.programs().any(|program| {
-        let has_fixed_port = program.broker_port.or(program.database_port).is_some();
-        program.single_instance || has_fixed_port || shares_outside_store(program)
+    unit.services().any(|service| {
+        let has_fixed_port = service.broker_port.or(service.database_port).is_some();
+        service.single_instance || has_fixed_port || shares_outside_store(service)
     })
 }
 
 /// Whether all units of this service use the same store, so that one would reset or read the
 /// effects of another.
-fn shares_outside_store(program: &ProgramSpec) -> bool {
-    program.has_outside_store() && !program.has_stores_in_containers()
+fn shares_outside_store(service: &ServiceSpec) -> bool {
+    service.has_outside_store() && !service.has_stores_in_containers()
 }
 
 /// The global records of the fault-free runs that a unit is compared with.

@@ -243,8 +243,8 @@ impl UnitContext {
     pub(crate) fn record_sockets_of(&self, workers: &[Arc<LiveWorker>], reason: &str) {
         let nodes = self.server.nodes.iter().chain(&self.database.nodes);
         let mut proxy_ports: Vec<u16> = nodes.clone().flat_map(|node| node.proxy_ports()).collect();
-        for program in self.unit.programs() {
-            proxy_ports.extend(program.broker_port.into_iter().chain(program.database_port));
+        for service in self.unit.services() {
+            proxy_ports.extend(service.broker_port.into_iter().chain(service.database_port));
         }
         proxy_ports.extend(self.provider.as_ref().map(PaymentProvider::port));
         let mut published_ports: Vec<u16> = Vec::new();

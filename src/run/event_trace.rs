@@ -29,7 +29,7 @@ struct State {
 
 pub(super) fn is_traced(unit: &Unit) -> bool {
     let limit = if unit.is_scaled() { MAX_TRACED_VOLUME } else { MAX_TRACED_EVENTS };
-    unit.programs().next().is_some() && unit.workload.events <= limit
+    unit.services().next().is_some() && unit.workload.events <= limit
 }
 
 impl EventTrace {

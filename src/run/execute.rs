@@ -250,7 +250,7 @@ pub(crate) async fn execute(
 fn pooled_leases(units: &[Unit]) -> BTreeSet<Lease> {
     let mut leases = BTreeSet::new();
     for unit in units {
-        if unit.programs().any(|program| program.compose.is_some()) {
+        if unit.services().any(|service| service.compose.is_some()) {
             leases.insert((unit.server.clone(), unit.lease));
         } else {
             leases.extend(unit.used_leases().map(|(server, kind)| (server.clone(), kind)));

@@ -110,7 +110,7 @@ async fn wait_for_next_sample(started: Instant, min_interval: Duration) {
 /// Samples effects and ACKs, and extends the deadline while they grow. Only services and streamed
 /// workloads need this.
 async fn watch_progress(context: &UnitContext) {
-    let has_services = context.unit.programs().next().is_some();
+    let has_services = context.unit.services().next().is_some();
     if !has_services && !feed::is_streamed(&context.unit) {
         return;
     }

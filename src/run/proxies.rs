@@ -368,7 +368,7 @@ fn suite_fault<'a>(context: &'a UnitContext, injection: &FrameInjection) -> Opti
 
 /// Records when a fault began, which a service's timeline cannot tell from the receipt.
 fn record_interception(context: &UnitContext, fault: &str) {
-    let has_service = context.unit.programs().next().is_some();
+    let has_service = context.unit.services().next().is_some();
     if has_service
         && context.proxies().is_some_and(|proxies| proxies.trace.note_interception(fault))
     {

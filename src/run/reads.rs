@@ -100,7 +100,7 @@ pub(super) async fn record_final_state(
 /// Records the commits of a unit's services. The comparison of states does not need them, so an
 /// error here must not make the unit inconclusive.
 async fn record_committed_writes(context: &UnitContext) {
-    if context.unit.programs().next().is_none() {
+    if context.unit.services().next().is_none() {
         return;
     }
     let recorder = &context.recorder;

@@ -35,9 +35,9 @@ pub(super) fn now_ms() -> i64 {
 
 /// `None` for a unit without a service, which has only generated data.
 pub(super) fn record_filter(unit: &Unit) -> Option<RecordFilter> {
-    unit.programs().next()?;
+    unit.services().next()?;
     let mut clear_properties = BTreeSet::from(GENERATED_PROPERTIES.map(String::from));
-    for sample in unit.programs().flat_map(|program| &program.samples) {
+    for sample in unit.services().flat_map(|service| &service.samples) {
         clear_properties.retain(|name| !sample.headers.contains_key(name));
     }
     let checks = serde_json::to_value(&unit.checks).unwrap_or_default();

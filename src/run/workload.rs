@@ -54,14 +54,14 @@ pub(super) fn is_large(unit: &Unit) -> bool {
 /// Afterwards the set-up messages come last, no sample names the first topic, and `{registry}` is
 /// replaced. That happens early, because the runner may reach the registry at another address.
 pub(crate) fn load_samples(unit: &mut Unit) -> Result<(), SamplesFileError> {
-    for program in unit.workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
-        if let Some(file) = program.samples_file.take() {
-            program.samples = read_samples_file(&file)?;
+    for service in unit.workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
+        if let Some(file) = service.samples_file.take() {
+            service.samples = read_samples_file(&file)?;
         }
-        program.fill_registry();
-        program.samples.sort_by_key(|sample| sample.setup);
-        for sample in &mut program.samples {
-            sample.topic.take_if(|topic| program.topics.first() == Some(&*topic));
+        service.fill_registry();
+        service.samples.sort_by_key(|sample| sample.setup);
+        for sample in &mut service.samples {
+            sample.topic.take_if(|topic| service.topics.first() == Some(&*topic));
         }
     }
     Ok(())
@@ -69,7 +69,7 @@ pub(crate) fn load_samples(unit: &mut Unit) -> Result<(), SamplesFileError> {
 
 /// Without the `state` check, `{now}` is text.
 pub(super) fn uses_message_time(unit: &Unit) -> bool {
-    unit.state_check().is_some() && unit.programs().any(|program| program.uses_message_time())
+    unit.state_check().is_some() && unit.services().any(|service| service.uses_message_time())
 }
 
 /// Fixes the value of `{now}`, so that a copy of an event has the bytes of its original.
@@ -315,7 +315,7 @@ fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
     if let Some(base64) = sample.and_then(|sample| sample.base64.as_ref()) {
         return STANDARD.decode(base64).unwrap_or_default();
     }
-    let message = unit.source_services().find_map(|program| program.message.as_ref());
+    let message = unit.source_services().find_map(|service| service.message.as_ref());
     if let Some(template) = poison.or(sample.and_then(|sample| sample.value.as_ref())).or(message) {
         let text = fill_template(unit, template, [ordinal, id_ordinal(unit, ordinal)], key, amount);
         let text = if poison.is_some() { text } else { renewal(unit, ordinal).value(text) };
@@ -353,13 +353,13 @@ pub(super) fn has_raw_payload(unit: &Unit, ordinal: u32) -> bool {
 }
 
 fn poison_template(unit: &Unit, ordinal: u32) -> Option<&String> {
-    let template = unit.source_services().find_map(|program| program.poison.as_ref())?;
+    let template = unit.source_services().find_map(|service| service.poison.as_ref())?;
     unit.workload.poison.contains(&ordinal).then_some(template)
 }
 
 /// The samples of the events, and the set-up messages.
 pub(super) fn samples_and_setup(unit: &Unit) -> (&[SampleMessage], &[SampleMessage]) {
-    let mut lists = unit.source_services().map(|program| program.samples.as_slice());
+    let mut lists = unit.source_services().map(|service| service.samples.as_slice());
     let all = lists.find(|samples| !samples.is_empty()).unwrap_or_default();
     all.split_at(all.partition_point(|sample| !sample.setup))
 }

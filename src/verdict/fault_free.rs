@@ -96,7 +96,7 @@ fn proves_loop(event: &Event) -> bool {
 pub(super) fn note_serial_defect(run: &mut JudgedUnit<'_>, history: &History) {
     let unit = run.unit;
     let Some(spec) = unit.state_check().filter(|_| unit.is_serial()) else { return };
-    let mut groups = Vec::from_iter(unit.programs().filter_map(|one| one.group.as_deref()));
+    let mut groups = Vec::from_iter(unit.services().filter_map(|one| one.group.as_deref()));
     groups.push("{group}");
     let has_backlog =
         run.stalled.is_some() && run.failed_findings().any(|finding| finding.check == "drained");

@@ -47,7 +47,7 @@ impl HangEvidence<'_> {
             (None, None) => self.expired_publishes().or_else(|| self.idle_worker())?,
         };
         // Beside a service, a protocol worker is ackproof's own tool and not the subject.
-        if self.unit.programs().next().is_some() {
+        if self.unit.services().next().is_some() {
             return Some(Err(EvidenceProblem::new(Cause::RunnerError, symptom)));
         }
         if let Some(starved_s) = self.explaining_starvation_s() {
@@ -155,7 +155,7 @@ impl HangEvidence<'_> {
         let unit = self.unit;
         let is_planned_at_start = !unit.workload.again.is_empty()
             || unit.workers.values().any(|spec| spec.publishes.is_some());
-        unit.programs().next().is_some() || unit.chaos().is_some() && is_planned_at_start
+        unit.services().next().is_some() || unit.chaos().is_some() && is_planned_at_start
     }
 
     /// Whether a fault can keep a publish from expiring. An idempotent Kafka client may wait for

@@ -208,7 +208,7 @@ pub(super) fn of_unit(
 fn risks_without_faults(unit: &Unit, spec: &StateSpec, history: &History) -> Vec<UnitNotice> {
     let mut notices = UnitNotice::of_risk(spec, Risk::ChangedBody, assess_bodies(spec, history));
     if spec.is_serial && !spec.defaults.is_empty() {
-        let mut programs = unit.programs();
+        let mut programs = unit.services();
         let are_alike = programs.all(|one| one.samples.len() <= 1 && one.samples_file.is_none());
         let refusals = refused_writes::assess(history);
         let skipped = SkippedEvents::of(history, are_alike, &refusals);

@@ -22,7 +22,7 @@ use crate::names::setting_names::SettingNames;
 use crate::names::{BrokerKind, EvidenceSource, Role};
 use crate::plan::{Unit, UnitRole};
 use crate::suite::model::SubscriptionType;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 /// Whether each `state` check among the findings has passed. An undecided one can be a difference.
 pub(super) fn is_as_expected(findings: &[Finding]) -> bool {
@@ -217,7 +217,7 @@ fn undeclared_topics(unit: &Unit, history: &History) -> Vec<Caveat> {
     let is_declared = |topic: &String| {
         topic == "{topic}"
             || topic == "{dlq}" && unit.topology.dead_letter.is_some()
-            || unit.programs().flat_map(ProgramSpec::topic_names).any(|name| name == topic)
+            || unit.services().flat_map(ServiceSpec::topic_names).any(|name| name == topic)
     };
     let is_observed_dlq = |topic: &String| {
         let mut dlqs = recorded_tables(history).filter(|table| table.kind == TableKind::Dlq);
@@ -283,7 +283,7 @@ pub(crate) fn keeps_key_order(unit: &Unit, history: &History) -> bool {
 pub(crate) fn guarantees_order(unit: &Unit) -> bool {
     // Pulsar can give a new active consumer later messages while the previous one still works.
     let may_fail_over =
-        unit.chaos().is_some() && unit.programs().any(|program| !program.single_instance);
+        unit.chaos().is_some() && unit.services().any(|service| !service.single_instance);
     let mut destinations = unit.topology.destinations.values();
     let is_shared = destinations.any(|destination| match destination.subscription {
         SubscriptionType::Exclusive => false,

@@ -185,7 +185,7 @@ pub(super) fn build_timeline(
     anomalies: &EventAnomalies,
 ) -> Result<Timeline, LoadError> {
     let (mut events, notable_count) = notable_events(loaded.global(), &totals, findings, anomalies);
-    let has_service = unit.programs().next().is_some();
+    let has_service = unit.services().next().is_some();
     if has_service {
         let featured = service::featured_event(unit, loaded.global(), findings, anomalies);
         events = featured.into_iter().chain(events).take(1).collect();

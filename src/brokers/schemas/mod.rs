@@ -67,8 +67,8 @@ impl TopicSchemas {
     }
 
     pub(crate) fn of_unit(unit: &Unit) -> Result<Self, SchemaError> {
-        match unit.programs().find(|program| !program.message_schemas.is_empty()) {
-            Some(program) => Self::load(&program.message_schemas, &program.topics),
+        match unit.services().find(|service| !service.message_schemas.is_empty()) {
+            Some(service) => Self::load(&service.message_schemas, &service.topics),
             None => Ok(Self::default()),
         }
     }
@@ -104,7 +104,7 @@ pub(crate) fn decode_published(
     value: &mut Vec<u8>,
 ) -> Result<(), SchemaError> {
     let schemas = TopicSchemas::of_unit(unit)?;
-    let has_registry = unit.programs().any(|program| program.registry.is_some());
+    let has_registry = unit.services().any(|service| service.registry.is_some());
     let decode = |schema: &Arc<MessageSchema>| schema.decode(value, has_registry);
     let json = match output {
         // Pulsar's tombstone.
@@ -115,7 +115,7 @@ pub(crate) fn decode_published(
             Some(decode(schema).map_err(in_output)?)
         }
         None => {
-            let dlq = unit.programs().find_map(|program| schemas.named(program.dlq.as_ref()?));
+            let dlq = unit.services().find_map(|service| schemas.named(service.dlq.as_ref()?));
             let likely = dlq.into_iter().chain(schemas.of_input(None));
             likely.chain(schemas.by_topic.values()).find_map(|schema| decode(schema).ok())
         }

@@ -6,7 +6,7 @@ use std::path::Path;
 use clap::Args;
 
 use crate::suite::endpoint::{EndpointSpec, RouteResponse};
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::user_file::{self, FileKind, ReadProblem};
 
 #[derive(Debug, thiserror::Error)]
@@ -59,7 +59,7 @@ pub(crate) struct HttpOptions {
 }
 
 impl HttpOptions {
-    /// `ProgramSpec::validation_error` checks the values.
+    /// `ServiceSpec::validation_error` checks the values.
     pub(super) fn endpoints(&self) -> Result<Vec<EndpointSpec>, HttpOptionError> {
         let named = |name: &String| EndpointSpec { name: name.clone(), ..EndpointSpec::default() };
         let mut endpoints: Vec<EndpointSpec> = self.http.iter().map(named).collect();
@@ -91,10 +91,10 @@ impl HttpOptions {
 
 /// Fails if a program has the placeholder of an endpoint that is not started.
 pub(super) fn check_placeholders(
-    program: &ProgramSpec,
+    service: &ServiceSpec,
     endpoints: &[EndpointSpec],
 ) -> Result<(), HttpOptionError> {
-    match program.first_unknown_endpoint(endpoints) {
+    match service.first_unknown_endpoint(endpoints) {
         Some(name) => Err(HttpOptionError::UnknownPlaceholder { name: name.to_owned() }),
         None => Ok(()),
     }

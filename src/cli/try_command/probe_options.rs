@@ -7,7 +7,7 @@ use clap::Args;
 use super::values::split_command;
 use crate::cli::option_error::OptionError;
 use crate::evidence::secrets::externalize;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ProbeOptions {
@@ -23,7 +23,7 @@ impl ProbeOptions {
     /// Adds the commands to a program, and the variables that their secrets need to `secrets`.
     pub(super) fn attach_to(
         &self,
-        program: &mut ProgramSpec,
+        service: &mut ServiceSpec,
         secrets: &mut BTreeSet<String>,
     ) -> Result<(), OptionError> {
         for probe in &self.probe {
@@ -31,12 +31,12 @@ impl ProbeOptions {
             let pair = probe.split_once('=').filter(|(name, _)| !name.contains(' '));
             let (name, command) = pair.ok_or(OptionError::UnnamedProbe)?;
             let command = split_command("--probe", Some(command))?;
-            if program.probes.insert(name.to_owned(), command).is_some() {
+            if service.probes.insert(name.to_owned(), command).is_some() {
                 return Err(OptionError::DuplicateProbe(name.to_owned()));
             }
         }
-        program.reset = split_command("--reset", self.reset.as_deref())?;
-        for command in program.store_commands_mut() {
+        service.reset = split_command("--reset", self.reset.as_deref())?;
+        for command in service.store_commands_mut() {
             secrets.extend(externalize(command, &mut BTreeMap::new()));
         }
         Ok(())
@@ -47,12 +47,12 @@ impl ProbeOptions {
 mod tests {
     use super::*;
 
-    fn attach(probes: &[&str]) -> Result<ProgramSpec, OptionError> {
+    fn attach(probes: &[&str]) -> Result<ServiceSpec, OptionError> {
         let probe = probes.iter().copied().map(String::from).collect();
         let options = ProbeOptions { probe, reset: Some(String::from("rm -f totals.db")) };
-        let mut program = ProgramSpec::default();
-        options.attach_to(&mut program, &mut BTreeSet::new())?;
-        Ok(program)
+        let mut service = ServiceSpec::default();
+        options.attach_to(&mut service, &mut BTreeSet::new())?;
+        Ok(service)
     }
 
     #[test]

@@ -6,7 +6,7 @@ use clap::Args;
 
 use crate::cli::option_error::OptionError;
 use crate::evidence::secrets::externalize;
-use crate::suite::program::{ComposeSpec, ProgramSpec};
+use crate::suite::program::{ComposeSpec, ServiceSpec};
 use crate::suite::request::{RequestError, RequestLine, check_header};
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
@@ -46,17 +46,17 @@ impl RequestOptions {
     /// With `--request`, the `message_headers` are those of the requests.
     pub(super) fn attach_to(
         &self,
-        program: &mut ProgramSpec,
+        service: &mut ServiceSpec,
         compose_services: &[String],
         message_headers: &[String],
         secrets: &mut BTreeSet<String>,
     ) -> Result<(), OptionError> {
-        self.check(program, compose_services)?;
-        program.request.clone_from(&self.request);
-        program.retry_requests = self.retry_requests;
-        program.setup_requests.clone_from(&self.setup_request);
-        program.start_requests.clone_from(&self.start_request);
-        if program.request_lines().next().is_none() && !self.request_header.is_empty() {
+        self.check(service, compose_services)?;
+        service.request.clone_from(&self.request);
+        service.retry_requests = self.retry_requests;
+        service.setup_requests.clone_from(&self.setup_request);
+        service.start_requests.clone_from(&self.start_request);
+        if service.request_lines().next().is_none() && !self.request_header.is_empty() {
             let requests = "--request, --setup-request or --start-request";
             return Err(OptionError::Needs("--request-header", requests));
         }
@@ -65,20 +65,20 @@ impl RequestOptions {
             let pair = header.split_once(['=', ':']);
             let (name, value) = pair.ok_or(OptionError::UnnamedHeader)?;
             check_header(name, value.trim()).map_err(invalid("request header"))?;
-            program.request_headers.insert(name.to_owned(), value.trim().to_owned());
+            service.request_headers.insert(name.to_owned(), value.trim().to_owned());
         }
-        secrets.extend(externalize(&mut [], &mut program.request_headers));
-        for line in program.request_lines_mut() {
+        secrets.extend(externalize(&mut [], &mut service.request_headers));
+        for line in service.request_lines_mut() {
             secrets.extend(externalize(std::slice::from_mut(line), &mut BTreeMap::new()));
         }
         Ok(())
     }
 
-    fn check(&self, entry: &ProgramSpec, compose_services: &[String]) -> Result<(), OptionError> {
-        let others = Vec::from_iter(compose_services.iter().map(|name| ProgramSpec {
+    fn check(&self, entry: &ServiceSpec, compose_services: &[String]) -> Result<(), OptionError> {
+        let others = Vec::from_iter(compose_services.iter().map(|name| ServiceSpec {
             compose: Some(ComposeSpec { service: name.clone(), ..ComposeSpec::default() }),
             env: entry.env.clone(),
-            ..ProgramSpec::default()
+            ..ServiceSpec::default()
         }));
         let services = Vec::from_iter([entry].into_iter().chain(&others));
         for (option, texts) in [

@@ -20,7 +20,7 @@ use crate::drivers::service::ServiceTest;
 use crate::drivers::service::description::Service;
 use crate::plan::Plan;
 use crate::run::workload;
-use crate::suite::program::{ProgramSpec, read_samples_file};
+use crate::suite::program::{ServiceSpec, read_samples_file};
 use crate::workers::protocol::WorkItem;
 
 const KCAT: &str = r#"{"topic":"orders","partition":0,"offset":5,"tstype":"create","ts":1,"#;
@@ -271,7 +271,7 @@ fn assert_chaos_suite_is_valid(test: &ServiceTest, seeds: u64) {
     let text = chaos.preview().map_err(|error| error.print()).expect("a valid suite");
     let loaded = crate::suite::load_texts(&[("chaos.yaml", text.as_str())]);
     let samples = test.service.samples.with_setup();
-    let expected = ProgramSpec { samples, samples_file: None, ..test.service.consumer.clone() };
+    let expected = ServiceSpec { samples, samples_file: None, ..test.service.consumer.clone() };
     for (_, _, scenario) in loaded.scenarios() {
         let mut program = scenario.workers["consumer"].value.program.clone().expect("a program");
         if let Some(file) = program.samples_file.take() {

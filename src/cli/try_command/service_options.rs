@@ -35,7 +35,7 @@ use crate::drivers::stderr;
 use crate::evidence::secrets::externalize;
 use crate::names::BrokerKind;
 use crate::run::feed::inputs;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::workers::protocol::{CHOSEN_PARTITION, STREAMED_WORKLOAD};
 
 /// Each of the five keys has two events.
@@ -48,7 +48,7 @@ pub(crate) struct ServiceOptions {
     compose: ComposeOptions,
     /// Do not set these default variables, such as a `TOPIC` that hides a setting of the service.
     #[arg(long, value_name = "VARIABLE", value_delimiter = ',')]
-    #[arg(value_parser = PossibleValuesParser::new(ProgramSpec::unset_env_keywords()))]
+    #[arg(value_parser = PossibleValuesParser::new(ServiceSpec::unset_env_keywords()))]
     unset_env: Vec<String>,
     /// Start a `java -jar` command faster, from a cached extracted jar with a class archive.
     #[arg(long)]
@@ -273,15 +273,15 @@ impl ServiceOptions {
         let services = self.compose.services(self.requests.host()?)?;
         let compose = self.compose.to_spec(services.first());
         self.require_service(&command)?;
-        let shared = ProgramSpec { env, compose, ..self.shared_settings() };
+        let shared = ServiceSpec { env, compose, ..self.shared_settings() };
         let [redriver, relay, producer] = other_commands.map(|command| {
-            (!command.is_empty()).then(|| ProgramSpec { command, ..shared.clone() })
+            (!command.is_empty()).then(|| ServiceSpec { command, ..shared.clone() })
         });
         let Messages { samples, setup, is_template, .. } =
             self.messages(arguments, broker, message.as_ref())?;
         let events = samples.len().max(if is_template { TEMPLATE_EVENTS } else { 1 }) as u32;
         let schema = arguments.schema.clone().unwrap_or_default();
-        let mut program = ProgramSpec { command, migrate, schema, message, ..shared.clone() };
+        let mut program = ServiceSpec { command, migrate, schema, message, ..shared.clone() };
         program.http = self.http.endpoints()?;
         let mut samples = Samples::new(samples, events);
         samples.setup = setup;
@@ -435,8 +435,8 @@ impl ServiceOptions {
     }
 
     /// The settings of every program of the service.
-    fn shared_settings(&self) -> ProgramSpec {
-        ProgramSpec {
+    fn shared_settings(&self) -> ServiceSpec {
+        ServiceSpec {
             unset_env: self.unset_env.clone(),
             fast_start: self.fast_start,
             image: self.image.clone(),
@@ -445,13 +445,13 @@ impl ServiceOptions {
             registry_subjects: self.inputs.registry_subject.clone(),
             reach: self.network.reach.clone(),
             ignore_addresses: self.network.ignore_address.clone(),
-            ..ProgramSpec::default()
+            ..ServiceSpec::default()
         }
     }
 
-    fn with_consumer_settings(&self, program: ProgramSpec) -> ProgramSpec {
+    fn with_consumer_settings(&self, program: ServiceSpec) -> ServiceSpec {
         let table_topics = self.table_topic.iter().filter(|topic| !self.output.contains(topic));
-        ProgramSpec {
+        ServiceSpec {
             poison: self.poison.clone(),
             topics: self.topic.clone(),
             message_schemas: self.inputs.message_schema.clone(),
@@ -481,11 +481,11 @@ fn is_rust_worker(arguments: &TryArguments) -> bool {
 }
 
 /// The schema must define every table and column that `--effects` names.
-fn check_service(program: &ProgramSpec, effects: &[String]) -> Result<(), OptionError> {
-    if let Some(problem) = program.validation_error(true) {
+fn check_service(service: &ServiceSpec, effects: &[String]) -> Result<(), OptionError> {
+    if let Some(problem) = service.validation_error(true) {
         return Err(OptionError::Program(problem));
     }
     let names = effects.iter().flat_map(|name| name.split('.')).filter(|name| *name != "public");
     let required = names.map(|name| (name.to_owned(), String::new())).collect();
-    programs::check(program, &required).map_err(|error| OptionError::Program(error.to_string()))
+    programs::check(service, &required).map_err(|error| OptionError::Program(error.to_string()))
 }

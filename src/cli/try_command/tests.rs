@@ -48,7 +48,7 @@ fn only_the_comparison_of_results_has_the_old_version_as_its_reference() {
     let dir = tempfile::tempdir().expect("a directory");
     let line = "--broker kafka --message {event} --image billing:2 --pin kafka=4.3.1,postgres=17";
     let versions_of = |unit: &Unit| {
-        let image = unit.programs().find_map(|program| program.image.clone()).expect("an image");
+        let image = unit.services().find_map(|service| service.image.clone()).expect("an image");
         format!("{image} {} {}", unit.server.pin, unit.database.pin)
     };
     let new = "billing:2 4.3.1 17";
@@ -246,7 +246,7 @@ fn every_scenario_of_a_pipeline_can_be_planned_with_all_its_services() {
             assert!(plan.cells.iter().any(|cell| cell.scenario == id), "{id}");
         }
         for unit in &plan.units {
-            assert_eq!(unit.programs().filter(|program| program.env["A"] == "b").count(), 3);
+            assert_eq!(unit.services().filter(|service| service.env["A"] == "b").count(), 3);
             assert!(unit.workers["billing"].is_downstream(), "{}", unit.id);
             assert_eq!(unit.scope.destinations.len(), 1);
         }

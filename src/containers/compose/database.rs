@@ -12,7 +12,7 @@ use self::files::{MountedFiles, Source, init_files, mounted_files};
 use super::error::ComposeError;
 use super::project::{Build, Project, Service};
 use crate::evidence::secrets::{register, register_process};
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 /// The variables of the official image, and then Bitnami's.
 const USER_VARIABLES: [&str; 2] = ["POSTGRES_USER", "POSTGRESQL_USERNAME"];
@@ -43,10 +43,10 @@ impl DatabaseSettings {
             let server = PostgresService { service: service.clone(), files };
             let user = server.value_of(USER_VARIABLES).unwrap_or_else(|| String::from("postgres"));
             let database = server.value_of(DATABASE_VARIABLES).unwrap_or_else(|| user.clone());
-            let names = ProgramSpec {
+            let names = ServiceSpec {
                 database_name: Some(database.clone()),
                 database_user: Some(user),
-                ..ProgramSpec::default()
+                ..ServiceSpec::default()
             };
             if let Some(problem) = names.validation_error(false) {
                 return Err(ComposeError::DatabaseNames(problem));

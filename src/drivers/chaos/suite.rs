@@ -81,9 +81,9 @@ impl ChaosSuite {
         let samples = self.service()?.samples.to_inline(bytes_per_seed)?;
         let mut scenarios = self.seeded_scenarios();
         for scenario in &mut scenarios {
-            let program = scenario.workers.get_mut(CONSUMER)?.program.as_mut()?;
-            program.samples.clone_from(&samples);
-            program.samples_file = None;
+            let service = scenario.workers.get_mut(CONSUMER)?.program.as_mut()?;
+            service.samples.clone_from(&samples);
+            service.samples_file = None;
         }
         let text = yaml::suite("chaos", &scenarios);
         (text.len() <= MAX_PRINTED_BYTES).then_some(text)

@@ -5,7 +5,7 @@ use crate::drivers::planning::RunnablePlan;
 use crate::drivers::planning::cluster::{ClusterRefusal, ExistingCluster, Reason};
 use crate::names::BrokerKind;
 use crate::plan::{Plan, Unit};
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 impl Workspace {
     /// Sets or removes the cluster. `broker` is that of the service.
@@ -33,7 +33,7 @@ impl Workspace {
     ) -> Result<RunnablePlan, ClusterRefusal> {
         let Some(cluster) = &self.cluster else { return Ok(runnable) };
         cluster.check_pins(&self.pins)?;
-        let refusal = runnable.plan.units.iter().flat_map(Unit::programs).find_map(refuse_names);
+        let refusal = runnable.plan.units.iter().flat_map(Unit::services).find_map(refuse_names);
         if let Some(reason) = refusal {
             return Err(cluster.refuse(reason));
         }
@@ -46,9 +46,9 @@ impl Workspace {
 }
 
 /// The name was either given or discovered.
-fn refuse_names(program: &ProgramSpec) -> Option<Reason> {
-    let topic = program.fixed_topic().map(|topic| Reason::FixedTopic(topic.to_owned()));
-    topic.or_else(|| program.fixed_group().map(|group| Reason::FixedGroup(group.to_owned())))
+fn refuse_names(service: &ServiceSpec) -> Option<Reason> {
+    let topic = service.fixed_topic().map(|topic| Reason::FixedTopic(topic.to_owned()));
+    topic.or_else(|| service.fixed_group().map(|group| Reason::FixedGroup(group.to_owned())))
 }
 
 /// `None` if any cell is supported.

@@ -353,7 +353,7 @@ async fn clean_up_dead_runs(engine: &DockerEngine, notices: &ProgressSender) {
 /// Says what publishing the output would reveal. `chaos` makes many runs, so only the first does.
 fn describe_user_data(plan: &Plan) {
     static DESCRIBED: Once = Once::new();
-    if plan.units.iter().all(|unit| unit.programs().next().is_none()) {
+    if plan.units.iter().all(|unit| unit.services().next().is_none()) {
         return;
     }
     let text = if crate::env::settings::keeps_rows_readable() {

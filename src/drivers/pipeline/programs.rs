@@ -12,7 +12,7 @@ use crate::process::network::CannotClose;
 use crate::run::ProgressSender;
 use crate::run::feed::inputs::{self, InputError};
 use crate::run::subjects::service::compose;
-use crate::suite::program::{ProgramSpec, SamplesFileError, read_samples_file};
+use crate::suite::program::{SamplesFileError, ServiceSpec, read_samples_file};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ProgramError {
@@ -45,7 +45,7 @@ pub(crate) enum ServiceError {
 
 /// Checks every `program` of a plan. The error names the worker and the first missing file or name.
 pub(crate) fn check_plan(plan: &Plan) -> Result<(), ServiceError> {
-    let mut checked: Vec<&ProgramSpec> = Vec::new();
+    let mut checked: Vec<&ServiceSpec> = Vec::new();
     for (name, worker) in plan.units.iter().flat_map(|unit| &unit.workers) {
         // Most units have the same program.
         if let Some(program) = &worker.program
@@ -62,7 +62,7 @@ pub(crate) fn check_plan(plan: &Plan) -> Result<(), ServiceError> {
     Ok(())
 }
 
-fn check_with_inputs(program: &ProgramSpec) -> Result<(), ProgramError> {
+fn check_with_inputs(program: &ServiceSpec) -> Result<(), ProgramError> {
     check(program, &program.effects)?;
     let saved = program.samples_file.as_deref().map(read_samples_file).transpose()?;
     Ok(inputs::check(program, saved.as_ref().unwrap_or(&program.samples))?)
@@ -77,7 +77,7 @@ pub(super) fn note_programs(plan: &Plan, notices: &ProgressSender) {
     for line in descriptions.into_iter().flatten() {
         progress::note(notices, &line);
     }
-    let programs = plan.units.iter().flat_map(|unit| unit.programs());
+    let programs = plan.units.iter().flat_map(|unit| unit.services());
     let paths: BTreeSet<&str> = programs.map(|program| program.schema.as_str()).collect();
     let paths = paths.into_iter().filter(|path| !path.is_empty());
     let schemas = paths.filter_map(|path| migrations::read(path).ok());
@@ -88,7 +88,7 @@ pub(super) fn note_programs(plan: &Plan, notices: &ProgressSender) {
 
 /// `effects` maps the tables that the schema must define to their id columns.
 pub(crate) fn check(
-    program: &ProgramSpec,
+    program: &ServiceSpec,
     effects: &BTreeMap<String, String>,
 ) -> Result<(), ProgramError> {
     // A migration can create tables that the schema file does not name.

@@ -186,7 +186,7 @@ fn plan_with_manifests(
     }
     let (plan, warnings) = plan::build_with_warnings(loaded, &request)?;
     let mut plan = server_config::apply(plan, &config_files, loaded)?;
-    for compose in secrets::programs(&mut plan).filter_map(|program| program.compose.as_mut()) {
+    for compose in secrets::services(&mut plan).filter_map(|program| program.compose.as_mut()) {
         compose.pinned_postgres = defaults::pins_postgres(&request);
     }
     defaults::report_brokers_without_client(loaded, &request);

@@ -13,7 +13,7 @@ use crate::env::round::PerRound;
 use crate::env::settings::keeps_rows_readable;
 use crate::evidence::secrets;
 use crate::plan::Plan;
-use crate::suite::program::{ProgramSpec, SampleMessage, read_samples_file};
+use crate::suite::program::{SampleMessage, ServiceSpec, read_samples_file};
 
 /// The runner looks for these in a service's log, besides the words of errors.
 const LOG_WORDS: &str = "failure info debug trace warn warning unknown topic or partition";
@@ -33,7 +33,7 @@ fn is_new(source: Source) -> bool {
 }
 
 pub(super) fn register(plan: &Plan) {
-    let programs = Vec::from_iter(plan.units.iter().flat_map(|unit| unit.programs()));
+    let programs = Vec::from_iter(plan.units.iter().flat_map(|unit| unit.services()));
     if programs.is_empty() {
         return;
     }
@@ -58,7 +58,7 @@ pub(super) fn register(plan: &Plan) {
     }
 }
 
-fn protect_names(plan: &Plan, programs: &[&ProgramSpec]) {
+fn protect_names(plan: &Plan, services: &[&ServiceSpec]) {
     for word in ERROR_WORDS.split(' ').chain(LOG_WORDS.split(' ')) {
         for ending in ["", "s", "ed"] {
             secrets::protect_name(&format!("{word}{ending}"));
@@ -67,29 +67,29 @@ fn protect_names(plan: &Plan, programs: &[&ProgramSpec]) {
     // Stack traces have this path, and CI variables have the name of the repository in it.
     secrets::protect_name(&std::env::current_dir().unwrap_or_default().to_string_lossy());
     plan.cells.iter().for_each(|cell| secrets::protect_name(&cell.id));
-    for program in programs {
-        let topics = program.topics.iter().chain(&program.outputs).chain(&program.dlq);
-        let names = topics.chain(&program.group).chain(&program.database_name);
+    for service in services {
+        let topics = service.topics.iter().chain(&service.outputs).chain(&service.dlq);
+        let names = topics.chain(&service.group).chain(&service.database_name);
         names.for_each(|name| secrets::protect_name(name));
     }
 }
 
 /// Whether a store can have rows that ackproof did not load, and so cannot recognise.
-fn has_unread_data(program: &ProgramSpec) -> bool {
-    program.compose.is_some() || !program.migrate.is_empty() || !program.probes.is_empty()
+fn has_unread_data(service: &ServiceSpec) -> bool {
+    service.compose.is_some() || !service.migrate.is_empty() || !service.probes.is_empty()
 }
 
 /// Returns whether there are new samples with content.
-fn register_samples(program: &ProgramSpec) -> bool {
-    let file = program.samples_file.clone();
-    if !is_new(Source::Samples { inputs: program.inputs_reference(), file }) {
+fn register_samples(service: &ServiceSpec) -> bool {
+    let file = service.samples_file.clone();
+    if !is_new(Source::Samples { inputs: service.inputs_reference(), file }) {
         return false;
     }
     // An unreadable file is reported before the run starts.
-    let saved_samples = program.samples_file.as_deref().map(read_samples_file);
+    let saved_samples = service.samples_file.as_deref().map(read_samples_file);
     let saved_samples = saved_samples.and_then(Result::ok).unwrap_or_default();
-    let mut has_content = program.samples_file.is_some();
-    for (number, sample) in (1..).zip(program.samples.iter().chain(&saved_samples)) {
+    let mut has_content = service.samples_file.is_some();
+    for (number, sample) in (1..).zip(service.samples.iter().chain(&saved_samples)) {
         for (place, text) in texts_of(sample) {
             secrets::register_origin(number, place, &text);
             has_content = true;
@@ -117,12 +117,12 @@ fn texts_of(sample: &SampleMessage) -> Vec<(&str, String)> {
 }
 
 /// Returns whether a new schema has text in its rows.
-fn register_schema(program: &ProgramSpec) -> bool {
-    if program.schema.is_empty() || !is_new(Source::Schema(program.schema.clone())) {
+fn register_schema(service: &ServiceSpec) -> bool {
+    if service.schema.is_empty() || !is_new(Source::Schema(service.schema.clone())) {
         return false;
     }
     // An unreadable schema is reported before the run starts.
-    let Ok(schema) = migrations::read(&program.schema) else { return true };
+    let Ok(schema) = migrations::read(&service.schema) else { return true };
     let mut text = String::new();
     for statement in schema.scripts.iter().flat_map(|script| &script.statements) {
         text.extend([statement.sql.trim_end_matches(';'), ";\n"]);
@@ -144,12 +144,12 @@ mod tests {
         let sql = "CREATE TABLE users (name text);\nCOPY users FROM stdin;\nAda\n\\.\n";
         std::fs::write(&file, sql).expect("a file");
         let key_base64 = Some(STANDARD.encode(b"\x00\x04Omar"));
-        let program = ProgramSpec {
+        let service = ServiceSpec {
             schema: file.display().to_string(),
             samples: vec![SampleMessage { key_base64, ..SampleMessage::default() }],
-            ..ProgramSpec::default()
+            ..ServiceSpec::default()
         };
-        assert!(register_samples(&program) && register_schema(&program));
+        assert!(register_samples(&service) && register_schema(&service));
         secrets::conceal_imported_text();
         let shown = secrets::redact_log("Omar pays Ada");
         assert!(shown.starts_with("<sample 1: key> pays <table users: name #"), "{shown}");

@@ -12,7 +12,7 @@ use crate::erased;
 use crate::evidence::secrets::{self, UnsetVariable};
 use crate::plan::Plan;
 use crate::suite::LoadedFiles;
-use crate::suite::program::{ProgramSpec, SampleMessage, read_samples_file};
+use crate::suite::program::{SampleMessage, ServiceSpec, read_samples_file};
 use crate::suite::request::RequestLine;
 
 /// The environment variable that names a file of redaction patterns, one regex per line.
@@ -47,28 +47,28 @@ fn for_each_process(
     crate::plan::images::visit_image_commands(plan, visit);
 }
 
-pub(super) fn programs(plan: &mut Plan) -> impl Iterator<Item = &mut ProgramSpec> {
+pub(super) fn services(plan: &mut Plan) -> impl Iterator<Item = &mut ServiceSpec> {
     let workers = plan.units.iter_mut().flat_map(|unit| unit.workers.values_mut());
     workers.filter_map(|worker| worker.program.as_mut())
 }
 
 /// Registers the values of a program's commands, variables and messages, which it may log.
-fn register_inputs(program: &ProgramSpec) {
-    let names = program.database_name.iter().chain(&program.database_user).chain(&program.group);
-    names.chain(&program.topics).for_each(|name| secrets::protect_plain_name(name));
-    program.commands().for_each(|command| secrets::register_arguments(command));
-    for value in program.env.values() {
+fn register_inputs(service: &ServiceSpec) {
+    let names = service.database_name.iter().chain(&service.database_user).chain(&service.group);
+    names.chain(&service.topics).for_each(|name| secrets::protect_plain_name(name));
+    service.commands().for_each(|command| secrets::register_arguments(command));
+    for value in service.env.values() {
         secrets::register_variable(value);
     }
     // An unreadable file is reported before the run starts.
-    let saved_samples = program.samples_file.as_deref().map(read_samples_file);
+    let saved_samples = service.samples_file.as_deref().map(read_samples_file);
     let saved_samples = saved_samples.and_then(Result::ok).unwrap_or_default();
-    let samples = program.samples.iter().chain(&saved_samples);
+    let samples = service.samples.iter().chain(&saved_samples);
     let keys_and_values = samples.clone().flat_map(|sample| sample.key.iter().chain(&sample.value));
-    for template in keys_and_values.chain(&program.message).chain(&program.poison) {
+    for template in keys_and_values.chain(&service.message).chain(&service.poison) {
         secrets::register_sample("", template);
     }
-    for line in program.request_lines().filter_map(|text| RequestLine::parse(text).ok()) {
+    for line in service.request_lines().filter_map(|text| RequestLine::parse(text).ok()) {
         secrets::register_path(line.target);
         let parameters = line.target.split(['?', '&']).filter_map(|pair| pair.split_once('='));
         for (name, template) in parameters.chain([("", line.body)]) {
@@ -76,13 +76,13 @@ fn register_inputs(program: &ProgramSpec) {
         }
     }
     for (name, template) in
-        samples.clone().flat_map(|sample| &sample.headers).chain(&program.request_headers)
+        samples.clone().flat_map(|sample| &sample.headers).chain(&service.request_headers)
     {
         secrets::register_sample(name, template);
     }
     // These can be large, and the search has a size limit, so they come last.
     samples.for_each(register_binary_fields);
-    let responses = program.http.iter().flat_map(|endpoint| &endpoint.responses);
+    let responses = service.http.iter().flat_map(|endpoint| &endpoint.responses);
     responses.filter_map(|response| response.body.as_deref()).for_each(secrets::register_response);
 }
 
@@ -104,7 +104,7 @@ pub(crate) fn externalize(mut plan: Plan) -> Plan {
     secrets::protect_identifiers(names.chain(plan.cells.iter().map(|cell| &cell.id)).cloned());
     super::private_data::register(&plan);
     let mut registered = BTreeSet::new();
-    for program in programs(&mut plan) {
+    for program in services(&mut plan) {
         let reference = program.inputs_reference();
         let arguments = program.arguments_reference();
         if registered.insert((reference.clone(), arguments.clone(), program.samples_file.clone())) {
@@ -118,7 +118,7 @@ pub(crate) fn externalize(mut plan: Plan) -> Plan {
     for_each_process(&mut plan, |command, env| {
         secrets::externalize(command, env);
     });
-    for program in programs(&mut plan) {
+    for program in services(&mut plan) {
         let planned = program.arguments_reference();
         program.written_arguments.take_if(|written| *written == planned);
     }
@@ -131,7 +131,7 @@ pub(crate) fn externalize(mut plan: Plan) -> Plan {
 /// The plan as `plan.json` stores it.
 pub(crate) fn without_inputs(plan: &Plan) -> Plan {
     let mut plan = plan.clone();
-    for program in programs(&mut plan) {
+    for program in services(&mut plan) {
         program.withhold_inputs();
         program.withhold_arguments();
     }
@@ -141,7 +141,7 @@ pub(crate) fn without_inputs(plan: &Plan) -> Plan {
 /// Completes a saved plan from its suites, which are loaded only if it has a service.
 /// Returns false if they no longer have the same inputs.
 pub(crate) fn restore_inputs(plan: &mut Plan, load_suites: impl FnOnce() -> LoadedFiles) -> bool {
-    if programs(plan)
+    if services(plan)
         .all(|program| program.withheld_inputs().or(program.withheld_arguments()).is_none())
     {
         return true;
@@ -157,7 +157,7 @@ pub(crate) fn restore_inputs(plan: &mut Plan, load_suites: impl FnOnce() -> Load
             originals.insert(program.arguments_reference(), program);
         }
     }
-    for program in programs(plan) {
+    for program in services(plan) {
         if let Some(reference) = program.withheld_inputs() {
             let Some(&original) = originals.get(reference) else { return false };
             program.restore_inputs(original);

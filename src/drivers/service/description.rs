@@ -15,7 +15,7 @@ use crate::drivers::generated::scenario::{FLOW, PRODUCER, Scenario, phase, worke
 use crate::evidence::History;
 use crate::names::{BrokerKind, Role};
 use crate::suite::model::{PhaseEndCondition, ResourcePresence, SubscriptionType, WorkerSpec};
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::suite::share_group::DLQ_PREFIX;
 
 pub(super) const RELAY: &str = "relay";
@@ -25,14 +25,14 @@ pub(super) const REDRIVER: &str = "redriver";
 pub(crate) struct Service {
     pub broker: BrokerKind,
     /// The service that gets the workload. Its `outputs` are those of all services.
-    pub consumer: ProgramSpec,
+    pub consumer: ServiceSpec,
     /// The name of its worker.
     pub entry: &'static str,
     pub others: Vec<Member>,
-    pub redriver: Option<ProgramSpec>,
-    pub relay: Option<ProgramSpec>,
+    pub redriver: Option<ServiceSpec>,
+    pub relay: Option<ServiceSpec>,
     /// `None` publishes with a reference worker.
-    pub producer: Option<ProgramSpec>,
+    pub producer: Option<ServiceSpec>,
     pub state: StateSpec,
     pub events: u32,
     pub samples: Samples,
@@ -114,8 +114,8 @@ impl Service {
     /// Gives a scenario the topics that were discovered since it was built.
     pub(super) fn update_names(&self, scenario: &mut Scenario) {
         let consumer = scenario.workers.get_mut(self.entry);
-        if let Some(program) = consumer.and_then(|worker| worker.program.as_mut()) {
-            Names::of(&self.consumer).apply_to(program);
+        if let Some(service) = consumer.and_then(|worker| worker.program.as_mut()) {
+            Names::of(&self.consumer).apply_to(service);
         }
         if self.has_dlq_topic() && scenario.topology.dead_letter.is_none() {
             scenario.set_dlq(ResourcePresence::Created, ResourcePresence::Created);

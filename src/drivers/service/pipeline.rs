@@ -6,7 +6,7 @@ use super::description::{REDRIVER, Service};
 use crate::drivers::generated::scenario::{PRODUCER, worker};
 use crate::names::Role;
 use crate::suite::model::WorkerSpec;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 /// The workers that scenarios add.
 const RESERVED_NAMES: [&str; 5] =
@@ -18,7 +18,7 @@ const MAX_NAME_LENGTH: usize = 40;
 #[derive(Debug, Clone)]
 pub(crate) struct Member {
     pub name: &'static str,
-    pub program: ProgramSpec,
+    pub program: ServiceSpec,
 }
 
 /// Where a worker gets its events.
@@ -43,7 +43,7 @@ impl Member {
 
 impl Service {
     /// Adds further services of the consumer's Compose project, with the settings in `shared`.
-    pub(crate) fn with_others(mut self, names: &[String], shared: &ProgramSpec) -> Self {
+    pub(crate) fn with_others(mut self, names: &[String], shared: &ServiceSpec) -> Self {
         let Some(compose) = shared.compose.as_ref().filter(|_| !names.is_empty()) else {
             return self;
         };
@@ -52,7 +52,7 @@ impl Service {
         for name in names {
             let mut compose = compose.clone();
             compose.service.clone_from(name);
-            let program = ProgramSpec { compose: Some(compose), ..shared.clone() };
+            let program = ServiceSpec { compose: Some(compose), ..shared.clone() };
             self.others.push(Member { name: worker_name(name, &mut taken), program });
         }
         self
@@ -63,7 +63,7 @@ impl Service {
     }
 
     /// Each service with the name of its worker. The entry is the first.
-    pub(super) fn members(&self) -> impl Iterator<Item = (&'static str, &ProgramSpec)> {
+    pub(super) fn members(&self) -> impl Iterator<Item = (&'static str, &ServiceSpec)> {
         let others = self.others.iter().map(|member| (member.name, &member.program));
         [(self.entry, &self.consumer)].into_iter().chain(others)
     }

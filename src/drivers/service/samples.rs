@@ -9,7 +9,7 @@ use super::error::PlanError;
 use crate::drivers::generated::scenario::KEYS;
 use crate::drivers::generated::{prepare_directory, samples_file_name, yaml};
 use crate::env::private_files;
-use crate::suite::program::{ProgramSpec, SampleMessage, sample_for_event};
+use crate::suite::program::{SampleMessage, ServiceSpec, sample_for_event};
 use crate::suite::template;
 
 /// In the middle of the default workload, and the last event of its key.
@@ -173,22 +173,22 @@ impl Samples {
 
     /// Gives the samples to the program: inline if they are few and small, or else as the name of a
     /// file in `dir`. A long `message` moves to that file too.
-    pub(crate) fn attach_to(&mut self, program: &mut ProgramSpec, dir: &Path) {
+    pub(crate) fn attach_to(&mut self, service: &mut ServiceSpec, dir: &Path) {
         let all = self.with_setup();
-        if fits_in_suite(&all, program.message.as_deref()) {
-            program.samples = all;
+        if fits_in_suite(&all, service.message.as_deref()) {
+            service.samples = all;
             return;
         }
         if self.messages.is_empty() {
             self.messages.push(SampleMessage::default());
         }
-        let message = program.message.take();
+        let message = service.message.take();
         for sample in self.messages.iter_mut().filter(|sample| sample.lacks_value()) {
             sample.value.clone_from(&message);
         }
         let text = serde_json::to_string_pretty(&self.with_setup()).unwrap_or_default();
         let name = samples_file_name(&text);
-        program.samples_file = Some(dir.join(name).to_string_lossy().into_owned());
+        service.samples_file = Some(dir.join(name).to_string_lossy().into_owned());
         self.file_text = Some(text);
     }
 
@@ -200,8 +200,8 @@ impl Samples {
     }
 
     /// Writes the program's `samples_file`, if it has one.
-    pub(crate) fn save(&self, program: &ProgramSpec) -> Result<(), PlanError> {
-        let (Some(file), Some(text)) = (&program.samples_file, &self.file_text) else {
+    pub(crate) fn save(&self, service: &ServiceSpec) -> Result<(), PlanError> {
+        let (Some(file), Some(text)) = (&service.samples_file, &self.file_text) else {
             return Ok(());
         };
         let describe = |error: io::Error| PlanError::SamplesNotSaved { file: file.clone(), error };

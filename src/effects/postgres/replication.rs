@@ -10,7 +10,7 @@ use crate::plan::{LeaseKind, ServerKey, Unit};
 
 /// The server for this unit alone, if it needs one. A unit that stops its server cannot use a copy.
 pub(crate) fn logical_server(unit: &Unit) -> Option<ServerKey> {
-    let mut schemas = unit.programs().map(|program| program.schema.as_str());
+    let mut schemas = unit.services().map(|service| service.schema.as_str());
     if unit.database_lease != LeaseKind::Shared || !schemas.any(needs_logical_decoding) {
         return None;
     }

@@ -22,7 +22,7 @@ pub(crate) struct PostgresTables<'a> {
 #[async_trait]
 impl EffectSource for PostgresTables<'_> {
     async fn provision(&self) -> Result<(), EnvError> {
-        if self.unit.programs().next().is_none() {
+        if self.unit.services().next().is_none() {
             return Ok(());
         }
         self.database.begin_setup().await?;
@@ -107,7 +107,7 @@ pub(crate) async fn create_for_unit(
     prefix: &str,
 ) -> Result<UnitDatabase, EnvError> {
     let outboxes: Vec<_> = applications(&unit.workers).collect();
-    if unit.programs().next().is_none() {
+    if unit.services().next().is_none() {
         return server.create_unit_schema(schema, prefix, &outboxes).await;
     }
     if let Some(name) = server.project_database.get() {
@@ -119,7 +119,7 @@ pub(crate) async fn create_for_unit(
         }
         return Ok(database);
     }
-    let name = unit.programs().find_map(|program| program.database_name.as_deref());
+    let name = unit.services().find_map(|service| service.database_name.as_deref());
     let name = name.unwrap_or(schema);
     if let Some(copy) = server.create_from_template(unit, name, schema, prefix, &outboxes).await? {
         return Ok(copy);

@@ -58,12 +58,12 @@ impl Template {
 /// Empty if the unit needs its own set-up. A migration command can do more than fill a database.
 fn copyable_schemas(unit: &Unit) -> Vec<String> {
     if unit.database_lease != LeaseKind::Shared
-        || unit.programs().any(|program| !program.migrate.is_empty())
+        || unit.services().any(|service| !service.migrate.is_empty())
         || replication::logical_server(unit).is_some()
     {
         return Vec::new();
     }
-    unit.programs().map(|program| program.schema.clone()).filter(|path| !path.is_empty()).collect()
+    unit.services().map(|service| service.schema.clone()).filter(|path| !path.is_empty()).collect()
 }
 
 fn is_first_reference(unit: &Unit) -> bool {

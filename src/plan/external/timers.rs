@@ -62,7 +62,7 @@ fn has_fixed_timing(unit: &Unit) -> bool {
     has_timed_topic
         // Fixed timeouts decide when a script's call has hung, and when deliveries have stalled.
         || unit.script().is_some()
-        || unit.programs().next().is_some()
+        || unit.services().next().is_some()
         || unit.checks.iter().any(bounds_a_duration)
         || !unit.faults.iter().all(is_scalable)
 }

@@ -140,7 +140,7 @@ pub(crate) fn read_changes(dir: &Path, plan: &Plan, source: HistorySource<'_>) -
     let Some(new_cell) = plan.cells.iter().find(is_comparable) else { return Changes::default() };
     let load = |id: &str| Some(source.load_whole(id)?.ok()?.into_owned());
     let has_fast_start =
-        plan.units.iter().any(|unit| unit.programs().any(|program| program.fast_start));
+        plan.units.iter().any(|unit| unit.services().any(|service| service.fast_start));
     let [old, new] =
         [(old_cell, KILLED_ROLLBACK), (new_cell, KILLED_UPGRADE)].map(|(cell, name)| {
             let fault_free = cell.baseline_ids().filter_map(|id| load(&id).map(|run| (id, run)));

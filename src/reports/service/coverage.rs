@@ -83,7 +83,7 @@ impl ServiceRun<'_> {
         gaps.extend(self.untested_denials());
         gaps.extend(self.allowed_extra_rows());
         let units = self.scenarios.iter().filter_map(|scenario| scenario.unit);
-        let programs = Vec::from_iter(units.flat_map(|unit| unit.programs()));
+        let programs = Vec::from_iter(units.flat_map(|unit| unit.services()));
         let has_endpoints = programs.iter().any(|program| !program.http.is_empty());
         let has_probes = programs.iter().any(|program| !program.probes.is_empty());
         let stores = self.facts.exploration.iter().flat_map(|explored| &explored.stores);

@@ -52,7 +52,7 @@ pub(crate) fn tests_only_services<'a>(plans: impl IntoIterator<Item = &'a Plan>)
         let is_generated = SettingNames::of_property(&cell.property) == SettingNames::FLAGS;
         let is_compared = is_generated || unit.state_check().is_some();
         let is_plain = cell.crash_point.is_none() && !cell.only_control;
-        unit.programs().next().is_some() && is_compared && is_plain
+        unit.services().next().is_some() && is_compared && is_plain
     };
     let cells = plans.into_iter().flat_map(|plan| plan.cells.iter().map(move |cell| (plan, cell)));
     let mut supported = cells.filter(|(_, cell)| cell.unsupported.is_none()).peekable();
@@ -155,7 +155,7 @@ pub(crate) fn read_footprint(
 }
 
 fn has_dlq(unit: &Unit) -> bool {
-    unit.programs().any(|program| program.dlq.is_some() || program.poison.is_some())
+    unit.services().any(|service| service.dlq.is_some() || service.poison.is_some())
         || unit.workers.values().any(|worker| worker.role == Role::Redriver)
         || unit.state_check().is_some_and(|check| !check.dead_letter_tables.is_empty())
 }

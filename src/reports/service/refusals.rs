@@ -8,7 +8,7 @@ use super::questions::yaml_list;
 use super::result::InconclusiveGroup;
 use crate::evidence::event::refusal::{RefusedAddress, UrlVariable};
 use crate::names::setting_names::SettingNames;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::verdict::CellReport;
 use crate::verdict::refusals::{Obstacle, describe, distinct};
 
@@ -41,7 +41,7 @@ impl ServiceRun<'_> {
         };
         let is_generated = SettingNames::of_property(&first.property) == SettingNames::FLAGS;
         let place = if is_generated { "the service file, or pass its flag" } else { "`program`" };
-        let mut programs = blocked.filter_map(|one| one.unit).flat_map(|unit| unit.programs());
+        let mut programs = blocked.filter_map(|one| one.unit).flat_map(|unit| unit.services());
         let program = programs.next().cloned().unwrap_or_default();
         let explanation = Explanation {
             headline,
@@ -63,7 +63,7 @@ impl ServiceRun<'_> {
     /// The addresses that the user has opened, and the refused ones.
     pub(super) fn untested_addresses(&self) -> impl Iterator<Item = String> {
         let units = self.scenarios.iter().filter_map(|one| one.unit);
-        let programs = units.flat_map(|unit| unit.programs());
+        let programs = units.flat_map(|unit| unit.services());
         let opened = BTreeSet::from_iter(programs.flat_map(|program| program.reach.clone()));
         let opened = Vec::from_iter(opened).join(", ");
         let outside_effects = (!opened.is_empty())
@@ -86,8 +86,8 @@ impl ServiceRun<'_> {
 }
 
 /// A key can occur only once, so each list repeats the entries that it already has.
-fn setting_lines(program: &ProgramSpec, refused: &[RefusedAddress], is_file: bool) -> Vec<String> {
-    let mut endpoints = Vec::from_iter(program.http.iter().map(|endpoint| endpoint.name.clone()));
+fn setting_lines(service: &ServiceSpec, refused: &[RefusedAddress], is_file: bool) -> Vec<String> {
+    let mut endpoints = Vec::from_iter(service.http.iter().map(|endpoint| endpoint.name.clone()));
     let mut variables = Vec::new();
     let unknown =
         [UrlVariable { name: String::from("YOUR_VARIABLE"), scheme: String::from("http") }];
@@ -116,7 +116,7 @@ fn setting_lines(program: &ProgramSpec, refused: &[RefusedAddress], is_file: boo
         let entries = variables.join(", ");
         lines.push(format!("env: {{{entries}}}  # add to env, to use the run's own server"));
     }
-    if endpoints.len() > program.http.len() {
+    if endpoints.len() > service.http.len() {
         let entries = endpoints
             .iter()
             .map(|name| if is_file { name.clone() } else { format!("{{name: {name}}}") });
@@ -127,10 +127,10 @@ fn setting_lines(program: &ProgramSpec, refused: &[RefusedAddress], is_file: boo
         yaml_list(present.iter().chain(refused.iter().map(|refusal| &refusal.address)))
     };
     let ignore_key = if is_file { "ignore-address" } else { "ignore_addresses" };
-    let ignored = list_with(&program.ignore_addresses);
+    let ignored = list_with(&service.ignore_addresses);
     lines.push(format!(
         "reach: {}  # or allow it, if tests may change it",
-        list_with(&program.reach)
+        list_with(&service.reach)
     ));
     lines.push(format!("{ignore_key}: {ignored}  # or declare it unimportant, like telemetry"));
     lines

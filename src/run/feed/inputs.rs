@@ -21,7 +21,7 @@ use crate::names::message_time::MessageTime;
 use crate::names::{BrokerKind, Position, Properties};
 use crate::plan::Unit;
 use crate::run::workload;
-use crate::suite::program::{ProgramSpec, SampleMessage, fill_placeholders};
+use crate::suite::program::{SampleMessage, ServiceSpec, fill_placeholders};
 use crate::suite::template::{self, MESSAGE_PLACEHOLDERS};
 use crate::suite::workload::PublishAttribute;
 use crate::wire::EVENT_ID_HEADER;
@@ -86,7 +86,7 @@ impl Inputs {
             written_names: vec![None],
             encodings: Vec::new(),
         };
-        for topic in unit.programs().flat_map(|program| &program.topics) {
+        for topic in unit.services().flat_map(|service| &service.topics) {
             if used.remove(topic) {
                 inputs.topics.push(topics::resolve(unit, names, topic));
                 inputs.written_names.push(Some(topic.clone()));
@@ -104,7 +104,7 @@ impl Inputs {
     ) -> Result<(), InputError> {
         let schemas = TopicSchemas::of_unit(unit)?;
         let group = names.given_group(unit, None);
-        let url = unit.programs().find_map(|program| program.registry.as_deref());
+        let url = unit.services().find_map(|service| service.registry.as_deref());
         // A suite can run one program on both brokers.
         let url = url.filter(|_| unit.broker == BrokerKind::Kafka);
         let registry = url.map(|url| registry_at(url, &names.source, group)).transpose()?;
@@ -132,7 +132,7 @@ impl Inputs {
             }));
         }
         let Some(registry) = registry else { return Ok(()) };
-        let outputs: Vec<&String> = unit.programs().flat_map(|program| &program.outputs).collect();
+        let outputs: Vec<&String> = unit.services().flat_map(|service| &service.outputs).collect();
         for output in outputs {
             if let Some(schema) = schemas.named(output) {
                 let given = given_subject(unit, Some(output));
@@ -263,7 +263,7 @@ fn setup_item(unit: &Unit, sample: &SampleMessage, number: usize, key: &str) -> 
 }
 
 pub(crate) fn has_schemas(unit: &Unit) -> bool {
-    unit.programs().any(|program| !program.message_schemas.is_empty())
+    unit.services().any(|service| !service.message_schemas.is_empty())
 }
 
 /// Fills the placeholders of a registry's URL.
@@ -279,17 +279,17 @@ fn registry_at(url: &str, topic: &str, group: &str) -> Result<Registry, InputErr
 
 /// Finds mistakes in a program's messages and schemas before any server starts. `samples` may come
 /// from its `samples_file`.
-pub(crate) fn check(program: &ProgramSpec, samples: &[SampleMessage]) -> Result<(), InputError> {
-    if let Some(problem) = program.topics_error(samples) {
+pub(crate) fn check(service: &ServiceSpec, samples: &[SampleMessage]) -> Result<(), InputError> {
+    if let Some(problem) = service.topics_error(samples) {
         return Err(InputError::Topics(problem));
     }
-    if let Some(url) = &program.registry {
+    if let Some(url) = &service.registry {
         registry_at(url, "topic", "group")?;
     }
-    let schemas = TopicSchemas::load(&program.message_schemas, &program.topics)?;
+    let schemas = TopicSchemas::load(&service.message_schemas, &service.topics)?;
     let is_known = |topic: &String| {
-        program.topic_names().any(|name| name == topic)
-            || program.topics.is_empty() && topic == "{topic}"
+        service.topic_names().any(|name| name == topic)
+            || service.topics.is_empty() && topic == "{topic}"
     };
     if let Some(topic) = schemas.named_topics().find(|topic| !is_known(topic)) {
         return Err(InputError::UnknownTopic(topic.to_owned()));
@@ -307,7 +307,7 @@ pub(crate) fn check(program: &ProgramSpec, samples: &[SampleMessage]) -> Result<
             if sample.base64.is_some() || sample.is_tombstone() {
                 continue;
             }
-            let text = sample.value.as_ref().or(program.message.as_ref());
+            let text = sample.value.as_ref().or(service.message.as_ref());
             let text = text.ok_or(InputError::NoValue { noun, number })?;
             let encoded = schema.encode(with_typical_values(text).as_bytes(), None);
             encoded.map_err(|misfit| InputError::Sample { noun, number, misfit })?;
@@ -317,12 +317,12 @@ pub(crate) fn check(program: &ProgramSpec, samples: &[SampleMessage]) -> Result<
 }
 
 fn first_topic(unit: &Unit) -> &str {
-    unit.programs().find_map(|program| program.topics.first()).map_or("{topic}", String::as_str)
+    unit.services().find_map(|service| service.topics.first()).map_or("{topic}", String::as_str)
 }
 
 /// The entry of `registry_subjects` for this topic, or else for `None` the one without a topic.
 fn given_subject<'a>(unit: &'a Unit, topic: Option<&str>) -> Option<&'a str> {
-    let mut entries = unit.programs().flat_map(|program| &program.registry_subjects);
+    let mut entries = unit.services().flat_map(|service| &service.registry_subjects);
     entries.find_map(|entry| match entry.split_once('=') {
         Some((name, subject)) => (topic == Some(name)).then_some(subject),
         None => topic.is_none().then_some(entry),

@@ -90,7 +90,7 @@ fn subject(context: &UnitContext, is_service: bool) -> Box<dyn Subject + '_> {
 /// The kinds of subject in a unit.
 pub(super) fn of_unit(context: &UnitContext) -> Vec<Box<dyn Subject + '_>> {
     let mut subjects = vec![subject(context, false)];
-    if context.unit.programs().next().is_some() {
+    if context.unit.services().next().is_some() {
         subjects.push(subject(context, true));
     }
     subjects

@@ -101,7 +101,7 @@ async fn start(context: &Arc<UnitContext>) -> io::Result<Vec<Arc<Endpoint>>> {
 /// Several programs can declare the same endpoint.
 fn declared_endpoints(unit: &Unit) -> Vec<EndpointSpec> {
     let mut specs: Vec<EndpointSpec> =
-        unit.programs().flat_map(|program| program.http.clone()).collect();
+        unit.services().flat_map(|service| service.http.clone()).collect();
     let mut names = BTreeSet::new();
     specs.retain(|spec| names.insert(spec.name.clone()));
     specs

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::program::ProgramSpec;
+use super::program::ServiceSpec;
 
 const CONTAINER_PLACEHOLDER_START: &str = "{container:";
 
@@ -33,7 +33,7 @@ pub(crate) struct ComposeSpec {
     pub(crate) pinned_postgres: bool,
 }
 
-impl ProgramSpec {
+impl ServiceSpec {
     /// Whether its commands start on the host, as opposed to in a container.
     pub(crate) fn runs_on_host(&self) -> bool {
         self.image.is_none() && !self.is_compose_service()
@@ -101,11 +101,11 @@ mod tests {
     #[test]
     fn a_probe_of_a_container_needs_compose_and_is_private_to_its_unit() {
         let keys = json!({"probes": {"cache": ["docker", "exec", "{container:valkey}", "dump"]}});
-        let mut program: ProgramSpec = serde_json::from_value(keys).expect("a program");
-        let error = program.compose_error().expect("an error");
+        let mut service: ServiceSpec = serde_json::from_value(keys).expect("a program");
+        let error = service.compose_error().expect("an error");
         assert_eq!(error, "`{container:valkey}` needs a Compose service");
-        assert!(program.has_stores_in_containers());
-        program.reset = vec![String::from("flush")];
-        assert!(!program.has_stores_in_containers());
+        assert!(service.has_stores_in_containers());
+        service.reset = vec![String::from("flush")];
+        assert!(!service.has_stores_in_containers());
     }
 }

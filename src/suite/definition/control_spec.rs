@@ -17,7 +17,7 @@ use crate::suite::handler::HandlerRule;
 use crate::suite::model::{
     DeadLetterMode, DeadLetterTopology, OnDeadLetterFailure, SubscriptionType,
 };
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::suite::schema::{CheckName, Id, Keyed, OptionOverride, PatternName, SafeName, Scalar};
 
 /// A negative control: a deliberate defect that a named check must catch.
@@ -116,7 +116,7 @@ pub struct WorkerOverrides {
     pub(crate) pattern: Option<String>,
     /// Replaces the worker with a black-box consumer. Use `pattern` for a reference worker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub program: Option<ProgramSpec>,
+    pub program: Option<ServiceSpec>,
     /// Replaces all of the worker's handler rules.
     pub(crate) handler: Option<Vec<HandlerRule>>,
     /// Overrides how DLQ messages are published.

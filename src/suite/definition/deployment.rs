@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::program::ProgramSpec;
+use super::program::ServiceSpec;
 
 /// Each instance starts as one version, and comes back as the other after a fault has ended it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -11,7 +11,7 @@ pub(crate) struct Deployment {
     pub(crate) direction: Direction,
     /// It is never saved, because its command and variables may have secrets.
     #[serde(skip)]
-    pub(crate) old: Option<Box<ProgramSpec>>,
+    pub(crate) old: Option<Box<ServiceSpec>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::program::ProgramSpec;
+use super::program::ServiceSpec;
 use super::vocabulary::is_id;
 
 /// The ids of generated scenarios contain the name.
@@ -148,7 +148,7 @@ impl EndpointSpec {
     }
 }
 
-impl ProgramSpec {
+impl ServiceSpec {
     /// Describes the first invalid value of its endpoints.
     pub(super) fn endpoints_error(&self) -> Option<String> {
         self.http.iter().enumerate().find_map(|(index, endpoint)| {
@@ -201,9 +201,9 @@ mod tests {
     }
 
     fn error_of(endpoints: Value) -> Option<String> {
-        let program: ProgramSpec =
+        let service: ServiceSpec =
             serde_json::from_value(json!({"http": endpoints})).expect("a program");
-        program.endpoints_error()
+        service.endpoints_error()
     }
 
     #[test]
@@ -230,9 +230,9 @@ mod tests {
 
     #[test]
     fn a_placeholder_needs_its_endpoint() {
-        let program =
+        let service =
             json!({"command": ["{http:mail}/send,{http:pay}"], "http": [{"name": "mail"}]});
-        let program: ProgramSpec = serde_json::from_value(program).expect("a program");
-        assert_eq!(program.first_unknown_endpoint(&program.http), Some("pay"));
+        let service: ServiceSpec = serde_json::from_value(service).expect("a program");
+        assert_eq!(service.first_unknown_endpoint(&service.http), Some("pay"));
     }
 }

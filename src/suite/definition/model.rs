@@ -15,7 +15,7 @@ use crate::suite::control_spec::ControlSpec;
 use crate::suite::deviations::{ScenarioDeviationSpec, VersionSpecificChecks};
 use crate::suite::expand::{Combination, FragmentsFile};
 use crate::suite::handler::{EventSelector, HandlerAction, HandlerRule};
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::suite::repeat::RepeatSpec;
 use crate::suite::schema::{
     CapabilityName, ClauseId, Id, Keyed, OptionOverride, PatternName, SafeName, Scalar, ScenarioId,
@@ -312,7 +312,7 @@ pub struct WorkerSpec {
     pub(crate) pattern: Option<String>,
     /// An unmodified (black-box) consumer to run instead of a worker with a `pattern`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub program: Option<ProgramSpec>,
+    pub program: Option<ServiceSpec>,
     /// The client version to use on an upgrade path from `client_paths` in a pins file: `new` (the
     /// default) or `old`.
     #[serde(default, skip_serializing_if = "UpgradeSide::is_new")]

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::model::WorkerSpec;
-use super::program::ProgramSpec;
+use super::program::ServiceSpec;
 use crate::names::Role;
 
 /// A topic that a program reads besides the workload's.
@@ -24,7 +24,7 @@ impl WorkerSpec {
     pub(crate) fn is_downstream(&self) -> bool {
         self.role == Role::Consumer
             && self.destination.is_none()
-            && self.program.as_ref().is_some_and(|program| !program.subscriptions.is_empty())
+            && self.program.as_ref().is_some_and(|service| !service.subscriptions.is_empty())
     }
 }
 
@@ -34,21 +34,21 @@ pub(crate) fn with_own_topics<'a>(
     workers: impl IntoIterator<Item = (&'a String, &'a WorkerSpec)>,
 ) -> Vec<String> {
     let workers = Vec::from_iter(workers);
-    let programs = || workers.iter().filter_map(|(_, worker)| worker.program.as_ref());
-    let is_fed = |program: &ProgramSpec| {
-        let mut outputs = programs().filter(|other| *other != program).flat_map(|one| &one.outputs);
-        outputs.any(|output| program.topics.first() == Some(output))
+    let services = || workers.iter().filter_map(|(_, worker)| worker.program.as_ref());
+    let is_fed = |service: &ServiceSpec| {
+        let mut outputs = services().filter(|other| *other != service).flat_map(|one| &one.outputs);
+        outputs.any(|output| service.topics.first() == Some(output))
     };
-    let mut consumers: Vec<(&String, &ProgramSpec)> = Vec::new();
+    let mut consumers: Vec<(&String, &ServiceSpec)> = Vec::new();
     for &(name, worker) in &workers {
         if worker.role == Role::Consumer && !worker.is_downstream() {
-            consumers.extend(worker.program.as_ref().map(|program| (name, program)));
+            consumers.extend(worker.program.as_ref().map(|service| (name, service)));
         }
     }
     let entry = consumers.iter().min_by_key(|(_, one)| (is_fed(one), one.topics.is_empty()));
-    let source = entry.and_then(|&(_, program)| program.topics.first());
-    consumers.retain(|(_, program)| {
-        !program.topics.is_empty() && source.is_none_or(|topic| !program.topics.contains(topic))
+    let source = entry.and_then(|&(_, service)| service.topics.first());
+    consumers.retain(|(_, service)| {
+        !service.topics.is_empty() && source.is_none_or(|topic| !service.topics.contains(topic))
     });
     consumers.into_iter().map(|(name, _)| name.clone()).collect()
 }

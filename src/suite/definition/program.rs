@@ -27,7 +27,8 @@ use crate::user_file::{self, FileKind};
 /// and `{state_dir}` (a directory of the instance that survives its restarts, on the host).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct ProgramSpec {
+#[schemars(rename = "ProgramSpec")]
+pub struct ServiceSpec {
     /// Command that starts the program, in the working directory of `ackproof`. With `image`, the
     /// arguments of its entrypoint.
     #[serde(default)]
@@ -333,7 +334,7 @@ pub(crate) fn sample_for_event(
     Some((sample, sample.id_of.map_or(ordinal, |number| earlier_rounds + number)))
 }
 
-impl ProgramSpec {
+impl ServiceSpec {
     /// Whether it uses a topic or group whose name is the same in every unit.
     pub(crate) fn has_fixed_names(&self) -> bool {
         self.fixed_group().is_some() || self.fixed_topic().is_some()

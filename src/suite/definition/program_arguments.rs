@@ -6,7 +6,7 @@
 
 use serde_json::json;
 
-use super::program::ProgramSpec;
+use super::program::ServiceSpec;
 use super::program_inputs::has_literal;
 use crate::evidence::hashing::sha256_of;
 
@@ -34,7 +34,7 @@ fn withhold(arguments: &mut [String], reference: &str) {
     }
 }
 
-impl ProgramSpec {
+impl ServiceSpec {
     pub(crate) fn commands(&self) -> impl Iterator<Item = &Vec<String>> {
         [&self.command, &self.migrate].into_iter().chain(self.store_commands())
     }
@@ -83,7 +83,7 @@ impl ProgramSpec {
 mod tests {
     use super::*;
 
-    fn program(password: &str) -> ProgramSpec {
+    fn program(password: &str) -> ServiceSpec {
         let program = json!({
             "command": ["python", "-u", "app/consumer.py", "{broker}", "PRIVATE.py"],
             "migrate": ["mysql", "-pPRIVATE"],
@@ -93,9 +93,9 @@ mod tests {
         serde_json::from_value(program).expect("a program")
     }
 
-    fn saved(mut program: ProgramSpec) -> ProgramSpec {
-        program.withhold_arguments();
-        program
+    fn saved(mut service: ServiceSpec) -> ServiceSpec {
+        service.withhold_arguments();
+        service
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::program::ProgramSpec;
+use super::program::ServiceSpec;
 
 const ALL: &str = "all";
 const DEFAULT_VARIABLES: [(&str, &str); 11] = [
@@ -20,7 +20,7 @@ const DEFAULT_VARIABLES: [(&str, &str); 11] = [
     ("PGSSLMODE", "disable"),
 ];
 
-impl ProgramSpec {
+impl ServiceSpec {
     /// The variable that gets start-up options in addition to the user's own, which it keeps if it
     /// is turned off.
     pub(crate) const JVM_VARIABLE: &'static str = "JAVA_TOOL_OPTIONS";
@@ -69,7 +69,7 @@ mod tests {
 
     use super::*;
 
-    fn program(keys: Value) -> ProgramSpec {
+    fn program(keys: Value) -> ServiceSpec {
         serde_json::from_value(keys).expect("a program")
     }
 
@@ -96,7 +96,7 @@ mod tests {
             let program = program(json!({"unset_env": [keyword]}));
             assert_eq!(program.unset_env_error(), None);
             assert!(!program.takes_jvm_options());
-            assert!(program.unset_variables().all(|name| name != ProgramSpec::JVM_VARIABLE));
+            assert!(program.unset_variables().all(|name| name != ServiceSpec::JVM_VARIABLE));
         }
     }
 

@@ -3,7 +3,7 @@
 
 use serde_json::json;
 
-use super::program::{ProgramSpec, SampleMessage};
+use super::program::{SampleMessage, ServiceSpec};
 use crate::evidence::hashing::sha256_of;
 use crate::evidence::secrets::literal_parts;
 
@@ -17,7 +17,7 @@ pub(super) fn has_literal(text: &str) -> bool {
     literal_parts(text).iter().any(|part| part.contains(char::is_alphanumeric))
 }
 
-impl ProgramSpec {
+impl ServiceSpec {
     /// What a saved plan has in place of each input. The digest has no key, because runs compare
     /// it. It covers all inputs together, so that none of them can be guessed alone.
     pub(crate) fn inputs_reference(&self) -> String {
@@ -85,7 +85,7 @@ impl ProgramSpec {
 mod tests {
     use super::*;
 
-    fn program(sample: &str) -> ProgramSpec {
+    fn program(sample: &str) -> ServiceSpec {
         let response = json!({"route": "GET /", "status": 200, "body": "PRIVATE"});
         let program = json!({
             "env": {"HOOK": "http://{broker}/PRIVATE", "SERVERS": "{broker_host}:{broker_port}"},
@@ -101,9 +101,9 @@ mod tests {
         serde_json::from_value(program).expect("a program")
     }
 
-    fn saved(mut program: ProgramSpec) -> String {
-        program.withhold_inputs();
-        serde_json::to_string(&program).expect("JSON")
+    fn saved(mut service: ServiceSpec) -> String {
+        service.withhold_inputs();
+        serde_json::to_string(&service).expect("JSON")
     }
 
     #[test]
@@ -120,10 +120,10 @@ mod tests {
     #[test]
     fn the_suite_completes_a_saved_program() {
         let original = program("PRIVATE");
-        let mut restored: ProgramSpec =
+        let mut restored: ServiceSpec =
             serde_json::from_str(&saved(original.clone())).expect("a program");
         assert_eq!(restored.withheld_inputs(), Some(&original.inputs_reference()));
         restored.restore_inputs(&original);
-        assert_eq!(ProgramSpec { written_inputs: None, ..restored }, original);
+        assert_eq!(ServiceSpec { written_inputs: None, ..restored }, original);
     }
 }

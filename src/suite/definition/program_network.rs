@@ -1,9 +1,9 @@
 //! The addresses outside the run that a service may reach, or can do without.
 
-use super::program::ProgramSpec;
+use super::program::ServiceSpec;
 use crate::names::address::Address;
 
-impl ProgramSpec {
+impl ServiceSpec {
     /// Whether `reach` has `any`.
     pub(crate) fn has_open_network(&self) -> bool {
         self.reachable_addresses().contains(&Address::Any)

@@ -1,6 +1,6 @@
 //! The placeholders of a program's settings, and the check that each stands where it is replaced.
 
-use super::program::ProgramSpec;
+use super::program::ServiceSpec;
 use super::request::RequestLine;
 use super::template::{self, TIME_PLACEHOLDERS};
 use super::template::{COMMAND_PLACEHOLDERS, MESSAGE_PLACEHOLDERS, REGISTRY};
@@ -50,7 +50,7 @@ pub(crate) fn misplaced(text: &str, place: &str, refused: &[Kind]) -> Option<Str
     })
 }
 
-impl ProgramSpec {
+impl ServiceSpec {
     /// The arguments and variables of its own processes.
     pub(super) fn process_texts(&self) -> impl Iterator<Item = &String> {
         self.command.iter().chain(&self.migrate).chain(self.env.values())
@@ -209,7 +209,7 @@ mod tests {
 
     use super::*;
 
-    fn program(keys: Value) -> ProgramSpec {
+    fn program(keys: Value) -> ServiceSpec {
         serde_json::from_value(keys).expect("a program")
     }
 

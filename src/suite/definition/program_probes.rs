@@ -1,8 +1,8 @@
 //! The `probes` and the `reset` command of a service, which reach its stores outside PostgreSQL.
 
-use super::program::ProgramSpec;
+use super::program::ServiceSpec;
 
-impl ProgramSpec {
+impl ServiceSpec {
     pub(crate) fn has_outside_store(&self) -> bool {
         !self.probes.is_empty() || !self.reset.is_empty()
     }
@@ -54,7 +54,7 @@ mod tests {
 
     use super::*;
 
-    fn program(keys: Value) -> ProgramSpec {
+    fn program(keys: Value) -> ServiceSpec {
         serde_json::from_value(keys).expect("a program")
     }
 

@@ -1,7 +1,7 @@
 //! Validates the samples of a service that name their topic or are set-up messages, and its
 //! registry.
 
-use super::program::{ProgramSpec, SampleMessage};
+use super::program::{SampleMessage, ServiceSpec};
 use super::template::{self, MESSAGE_PLACEHOLDERS, TIME_PLACEHOLDERS};
 
 impl SampleMessage {
@@ -28,7 +28,7 @@ impl SampleMessage {
     }
 }
 
-impl ProgramSpec {
+impl ServiceSpec {
     /// The URL is saved in suites and plans as it is written.
     pub(crate) fn registry_error(&self) -> Option<String> {
         let (login, _) = self.registry.as_ref()?.rsplit_once('@')?;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::program::ProgramSpec;
+use super::program::ServiceSpec;
 
 const METHODS: [&str; 5] = ["POST", "PUT", "PATCH", "DELETE", "GET"];
 const LOOPBACK_HOSTS: [&str; 2] = ["localhost", "127.0.0.1"];
@@ -77,16 +77,16 @@ impl<'a> RequestLine<'a> {
     /// Parses a request that may go only to one of these programs.
     pub(crate) fn to_one_of(
         text: &'a str,
-        programs: &[&ProgramSpec],
+        services: &[&ServiceSpec],
     ) -> Result<Self, RequestError> {
         let line = Self::parse(text)?;
-        let Some(program) = programs.iter().find(|program| program.has_host(line.host)) else {
+        let Some(service) = services.iter().find(|service| service.has_host(line.host)) else {
             let mut expected =
-                Vec::from_iter(programs.iter().map(|one| format!("`{}`", one.host())));
+                Vec::from_iter(services.iter().map(|one| format!("`{}`", one.host())));
             expected.dedup();
             return Err(RequestError::OtherHost { host: line.host.to_owned(), expected });
         };
-        let mut settings = program.command.iter().chain(program.env.values());
+        let mut settings = service.command.iter().chain(service.env.values());
         if line.port.is_none() && !settings.any(|text| text.contains("{port}")) {
             return Err(RequestError::UnusedPort);
         }
@@ -94,7 +94,7 @@ impl<'a> RequestLine<'a> {
     }
 
     /// Parses the request that takes the events to this program.
-    pub(crate) fn for_events(text: &'a str, api: &ProgramSpec) -> Result<Self, RequestError> {
+    pub(crate) fn for_events(text: &'a str, api: &ServiceSpec) -> Result<Self, RequestError> {
         let line = Self::to_one_of(text, &[api])?;
         if line.body.is_empty() { Ok(line) } else { Err(RequestError::Body) }
     }
@@ -118,7 +118,7 @@ pub(crate) fn check_header(name: &str, value: &str) -> Result<(), RequestError> 
     if is_framing_header(name) { Err(RequestError::FramingHeader(name.to_owned())) } else { Ok(()) }
 }
 
-impl ProgramSpec {
+impl ServiceSpec {
     fn host(&self) -> &str {
         let compose = self.compose.as_ref().filter(|_| self.is_compose_service());
         compose.map_or(LOOPBACK_HOSTS[0], |compose| &compose.service)
@@ -144,7 +144,7 @@ mod tests {
 
     use super::*;
 
-    fn program(keys: Value) -> ProgramSpec {
+    fn program(keys: Value) -> ServiceSpec {
         serde_json::from_value(keys).expect("a program")
     }
 

@@ -11,7 +11,7 @@ use crate::spec::FaultSpec;
 use crate::suite::client_libraries::ClientLibraries;
 use crate::suite::model::{Phase, Scenario, WorkerSpec};
 use crate::suite::problem::{Problem, ProblemDetails, suggest};
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::suite::rule::Rule;
 use crate::suite::source::{SourceFile, YamlPath};
 use crate::suite::vocabulary::ack_timeout_option;
@@ -160,7 +160,7 @@ impl<'a> Validator<'a> {
         self.workers().filter(|(_, spec)| spec.role == Role::Consumer)
     }
 
-    pub(super) fn programs(&self) -> impl Iterator<Item = &'a ProgramSpec> + use<'a> {
+    pub(super) fn services(&self) -> impl Iterator<Item = &'a ServiceSpec> + use<'a> {
         self.workers().filter_map(|(_, spec)| spec.program.as_ref())
     }
 

@@ -19,7 +19,7 @@ use crate::plan::trial::{FAULT_FREE, Renewed, Trial};
 use crate::plan::{Cell, Plan, Unit};
 use crate::reports::service::comparison::needs_both_versions;
 use crate::suite::deployment::Deployment;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 /// How the old version differs from the service under test. Both get the same messages.
 #[derive(Debug, Clone, Default)]
@@ -53,24 +53,24 @@ impl Checkout {
         self.directory.join(file).display().to_string()
     }
 
-    fn apply_to(&self, program: &mut ProgramSpec, worker: &str, is_entry: bool) {
+    fn apply_to(&self, service: &mut ServiceSpec, worker: &str, is_entry: bool) {
         let [command, migrate, redriver, relay, producer] = &self.commands;
         if is_entry {
-            program.command.clone_from(command);
-            program.migrate.clone_from(migrate);
+            service.command.clone_from(command);
+            service.migrate.clone_from(migrate);
             let files = self.schema.iter().flat_map(|list| paths_in(&self.directory, list));
-            program.schema = Vec::from_iter(files.map(|file| self.path_of(file))).join(",");
+            service.schema = Vec::from_iter(files.map(|file| self.path_of(file))).join(",");
         }
         for (name, command) in [(REDRIVER, redriver), (RELAY, relay), (PRODUCER, producer)] {
             // A scenario can have a second and a third producer.
             if !is_entry && worker.ends_with(name) && !command.is_empty() {
-                program.command.clone_from(command);
+                service.command.clone_from(command);
             }
         }
-        program.directory = Some(self.directory.display().to_string());
-        program.env.clone_from(&self.env);
-        program.image.clone_from(&self.image);
-        if let Some(compose) = &mut program.compose {
+        service.directory = Some(self.directory.display().to_string());
+        service.env.clone_from(&self.env);
+        service.image.clone_from(&self.image);
+        if let Some(compose) = &mut service.compose {
             compose.files = self.compose_files.iter().map(|file| self.path_of(file)).collect();
         }
     }
@@ -187,8 +187,8 @@ impl ServiceTest {
             let old_worker = old_subject.workers.get(entry);
             let old = old_worker.and_then(|worker| worker.program.clone()).map(Box::new);
             let worker = subject.workers.get_mut(entry);
-            if let Some(program) = worker.and_then(|worker| worker.program.as_mut()) {
-                program.deployment = Some(Deployment { direction, old });
+            if let Some(service) = worker.and_then(|worker| worker.program.as_mut()) {
+                service.deployment = Some(Deployment { direction, old });
             }
         } else if let Some(old_spec) = old_subject.state_check() {
             cell.baseline.clone_from(&old_cell.baseline);

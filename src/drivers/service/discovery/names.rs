@@ -2,7 +2,7 @@
 
 use crate::names::Role;
 use crate::plan::Unit;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 const GENERATED_TOPIC: &str = "{topic}";
 const GENERATED_GROUP: &str = "{group}";
@@ -27,7 +27,7 @@ pub(super) enum Declared {
 }
 
 impl Names {
-    pub(in crate::drivers::service) fn of(program: &ProgramSpec) -> Self {
+    pub(in crate::drivers::service) fn of(program: &ServiceSpec) -> Self {
         Self {
             topics: program.topics.clone(),
             group: program.group.clone(),
@@ -42,11 +42,11 @@ impl Names {
             .workers
             .values()
             .filter(|worker| worker.role == Role::Consumer && !worker.is_downstream());
-        let program = consumers.find_map(|worker| worker.program.as_ref());
-        program.map(Self::of).unwrap_or_default()
+        let service = consumers.find_map(|worker| worker.program.as_ref());
+        service.map(Self::of).unwrap_or_default()
     }
 
-    pub(in crate::drivers::service) fn apply_to(self, program: &mut ProgramSpec) {
+    pub(in crate::drivers::service) fn apply_to(self, program: &mut ServiceSpec) {
         program.topics = self.topics;
         program.group = self.group;
         program.outputs = self.outputs;

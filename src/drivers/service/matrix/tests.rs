@@ -15,13 +15,13 @@ use crate::names::interaction::Operation::{self, Acknowledge, Commit, Deliver, R
 use crate::plan::shard::Shard;
 use crate::spec::chaos::schedule::SplitMix64;
 use crate::spec::interaction::Action;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 pub(in crate::drivers::service) fn service(has_roles: bool) -> Service {
-    let role = has_roles.then(ProgramSpec::default);
+    let role = has_roles.then(ServiceSpec::default);
     Service {
         broker: BrokerKind::Kafka,
-        consumer: ProgramSpec { poison: has_roles.then(String::new), ..ProgramSpec::default() },
+        consumer: ServiceSpec { poison: has_roles.then(String::new), ..ServiceSpec::default() },
         entry: "consumer",
         others: Vec::new(),
         redriver: role.clone(),
@@ -354,7 +354,7 @@ fn shards_divide_the_scenarios_and_none_is_empty() {
 
 fn pipeline() -> (Service, Behaviour) {
     let compose = serde_json::json!({"compose": {"files": ["compose.yaml"], "service": "orders"}});
-    let shared: ProgramSpec = serde_json::from_value(compose).expect("a program");
+    let shared: ServiceSpec = serde_json::from_value(compose).expect("a program");
     let mut service = service(false).with_others(&["relay", "billing"].map(String::from), &shared);
     let subscriptions = serde_json::json!([{"topic": "shop.placed", "group": "billing"}]);
     service.others[1].program.subscriptions =

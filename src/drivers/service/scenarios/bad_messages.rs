@@ -188,8 +188,8 @@ impl Scenarios<'_> {
         });
         // A backlog puts the bad message and its neighbours into one poll.
         let consumer = scenario.workers.get_mut(self.service.entry);
-        if let Some(program) = consumer.and_then(|consumer| consumer.program.as_mut()) {
-            program.backlog = self.behaviour.has_group;
+        if let Some(service) = consumer.and_then(|consumer| consumer.program.as_mut()) {
+            service.backlog = self.behaviour.has_group;
         }
         if successor < self.service.events {
             self.publish_after_backlog(&mut scenario, successor);

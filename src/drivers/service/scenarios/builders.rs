@@ -7,7 +7,7 @@ use crate::spec::FaultSpec;
 use crate::spec::withhold::{WithheldResource, WithholdSpec};
 use crate::suite::control_spec::Defect;
 use crate::suite::model::{PhaseEndCondition, WorkerSpec, WorkloadSubset};
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 pub(super) const FAULT_ID: &str = "fault";
 const PARTITIONS: u32 = 3;
@@ -55,15 +55,15 @@ impl Scenarios<'_> {
     pub(super) fn spread_over_partitions(&self, scenario: &mut Scenario) {
         self.lengthen(scenario, BACKLOG_EVENTS);
         scenario.topology.partitions = PARTITIONS;
-        if let Some(program) = self.consumer_service(scenario) {
-            program.backlog = true;
+        if let Some(service) = self.consumer_service(scenario) {
+            service.backlog = true;
         }
     }
 
     /// The planner skips such a scenario if a second instance would need the port of the first.
     pub(super) fn with_two_instances(&self, mut scenario: Scenario) -> Scenario {
-        if let Some(program) = self.consumer_service(&mut scenario) {
-            program.single_instance |= self.behaviour.fixed_port.is_some();
+        if let Some(service) = self.consumer_service(&mut scenario) {
+            service.single_instance |= self.behaviour.fixed_port.is_some();
         }
         scenario
     }
@@ -99,7 +99,7 @@ impl Scenarios<'_> {
     pub(super) fn consumer_service<'a>(
         &self,
         scenario: &'a mut Scenario,
-    ) -> Option<&'a mut ProgramSpec> {
+    ) -> Option<&'a mut ServiceSpec> {
         scenario.workers.get_mut(self.service.entry)?.program.as_mut()
     }
 }

@@ -329,7 +329,7 @@ mod tests {
     use crate::drivers::service::pipeline::Member;
     use crate::drivers::service::steps::Step;
     use crate::names::interaction::Interaction;
-    use crate::suite::program::ProgramSpec;
+    use crate::suite::program::ServiceSpec;
 
     /// The default scenarios that publish a later event before their kill, if the consumer first
     /// publishes each event to `{topic}-work`.
@@ -354,7 +354,7 @@ mod tests {
 
         let subscriptions = serde_json::json!([{"topic": "{topic}-work", "group": "billing"}]);
         let subscriptions = serde_json::from_value(subscriptions).expect("subscriptions");
-        let program = ProgramSpec { subscriptions, ..ProgramSpec::default() };
+        let program = ServiceSpec { subscriptions, ..ServiceSpec::default() };
         let others = vec![Member { name: "billing", program }];
         let pipeline = Service { others, ..service(false) };
         assert_eq!(overtaken(&pipeline, false), ["billing-killed-before-commit"]);

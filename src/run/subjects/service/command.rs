@@ -15,7 +15,7 @@ use crate::names::{BrokerKind, Role};
 use crate::process::spawner::ProcessSpec;
 use crate::run::context::UnitContext;
 use crate::suite::model::WorkerSpec;
-use crate::suite::program::{ProgramSpec, fill_placeholders};
+use crate::suite::program::{ServiceSpec, fill_placeholders};
 use crate::suite::template::COMMAND_PLACEHOLDERS;
 
 const ESCAPED_IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
@@ -29,42 +29,42 @@ fn resolve(text: &str) -> Result<String, EnvError> {
 pub(super) async fn build(
     context: &UnitContext,
     spec: &WorkerSpec,
-    program: &ProgramSpec,
+    service: &ServiceSpec,
     process: &Process,
 ) -> Result<ProcessSpec, EnvError> {
-    let values = placeholder_values(context, spec, program, process).await?;
+    let values = placeholder_values(context, spec, service, process).await?;
     super::api::note_values(context, process, &values);
     let values: Vec<_> =
         COMMAND_PLACEHOLDERS.into_iter().zip(values.iter().map(String::as_str)).collect();
     let endpoints = &context.progress().http;
     let fill = |text: &String| resolve(&fill_placeholders(&endpoints.fill_urls(text), &values));
-    let mut env = default_env(context, program, process);
-    env.extend(program.env.clone());
+    let mut env = default_env(context, service, process);
+    env.extend(service.env.clone());
     for value in env.values_mut() {
         *value = fill(value)?;
     }
     let mut command = Vec::new();
-    if program.runs_on_host() {
-        command.extend(launcher(program));
+    if service.runs_on_host() {
+        command.extend(launcher(service));
     }
-    for argument in &program.command {
+    for argument in &service.command {
         command.push(fill(&compose::fill_containers(context, argument))?);
     }
     let folder = std::env::current_dir()
         .map_err(|error| EnvError::new("cannot read the current directory", error))?;
-    let folder = program.directory.as_ref().map_or(folder.clone(), |path| folder.join(path));
-    let image = program.image.clone();
-    let network = network::of_process(context, program, process, &env);
+    let folder = service.directory.as_ref().map_or(folder.clone(), |path| folder.join(path));
+    let image = service.image.clone();
+    let network = network::of_process(context, service, process, &env);
     let built = ProcessSpec { command, folder, env, image, network };
-    let built = compose::place(context, program, process, built).await?;
-    launches::add(context.supervisor(), &context.tag, process, program, &built);
+    let built = compose::place(context, service, process, built).await?;
+    launches::add(context.supervisor(), &context.tag, process, service, &built);
     Ok(built)
 }
 
 /// The shell also runs a script that has no `#!` line. It removes a variable that is turned off,
 /// because the runner's own `DATABASE_URL` could lead to a real server.
-fn launcher(program: &ProgramSpec) -> [String; 4] {
-    let unset = program.unset_variables().map(|name| format!("unset {name}; "));
+fn launcher(service: &ServiceSpec) -> [String; 4] {
+    let unset = service.unset_variables().map(|name| format!("unset {name}; "));
     let script = String::from_iter(unset) + "exec \"$@\"";
     ["sh", "-c", script.as_str(), "sh"].map(String::from)
 }
@@ -74,7 +74,7 @@ fn launcher(program: &ProgramSpec) -> [String; 4] {
 async fn placeholder_values(
     context: &UnitContext,
     spec: &WorkerSpec,
-    program: &ProgramSpec,
+    program: &ServiceSpec,
     process: &Process,
 ) -> Result<[String; COMMAND_PLACEHOLDERS.len()], EnvError> {
     let login = context.postgres().create_login(process).await?;
@@ -89,7 +89,7 @@ async fn placeholder_values(
     let user = utf8_percent_encode(&login.user, ESCAPED_IN_URL);
     let password = login.password;
     let [topic, group, dlq] = input_names(context, spec, program);
-    let any_output = context.unit.programs().find_map(|service| service.outputs.first());
+    let any_output = context.unit.services().find_map(|service| service.outputs.first());
     let output = program.outputs.first().or(any_output);
     let output = output.map(|topic| topics::resolve(&context.unit, &context.names, topic));
     let port = PortAllocator::new(None).allocate()?;
@@ -124,18 +124,18 @@ async fn placeholder_values(
 }
 
 /// The values of `{topic}`, `{group}` and `{dlq}`.
-fn input_names(context: &UnitContext, spec: &WorkerSpec, program: &ProgramSpec) -> [String; 3] {
+fn input_names(context: &UnitContext, spec: &WorkerSpec, service: &ServiceSpec) -> [String; 3] {
     let UnitContext { unit, names, .. } = context;
     let group = match spec.role {
         Role::Redriver => names.redriver.clone(),
         _ => names.given_group(unit, spec.destination.as_deref()).to_owned(),
     };
-    let Some(first) = program.subscriptions.first().filter(|_| spec.is_downstream()) else {
+    let Some(first) = service.subscriptions.first().filter(|_| spec.is_downstream()) else {
         return [names.source.clone(), group, names.dead_letter.clone()];
     };
     let topic = topics::resolve(unit, names, &first.topic);
     let group = first.group.as_deref().map_or(group, |own_group| names.fill(unit, own_group));
-    let dlq = match (&program.dlq, unit.broker) {
+    let dlq = match (&service.dlq, unit.broker) {
         (Some(dlq), _) => topics::resolve(unit, names, dlq),
         (None, BrokerKind::Kafka) => format!("{topic}.DLT"),
         (None, BrokerKind::Pulsar) => format!("{topic}-{group}-DLQ"),
@@ -145,16 +145,16 @@ fn input_names(context: &UnitContext, spec: &WorkerSpec, program: &ProgramSpec) 
 
 fn default_env(
     context: &UnitContext,
-    program: &ProgramSpec,
+    service: &ServiceSpec,
     process: &Process,
 ) -> BTreeMap<String, String> {
-    let mut env = program.default_variables();
+    let mut env = service.default_variables();
     // Stops Python's setproctitle from overwriting the environment, which has the process tag.
     env.insert(String::from("SPT_NOENV"), String::from("1"));
     // They would override the defaults in the code of every service, and give all the same topic.
     let has_own_names = context.unit.has_several_compose_services()
         && is_fed_by_services(context, context.worker_name(process))
-        && program.group.is_none();
+        && service.group.is_none();
     env.retain(|name: &String, _| !has_own_names || !NAME_VARIABLES.contains(&name.as_str()));
     env
 }
@@ -167,7 +167,7 @@ mod tests {
     fn a_variable_that_is_turned_off_is_not_inherited() {
         let unset_env = vec![String::from("TOPIC")];
         let [shell, arguments @ ..] =
-            launcher(&ProgramSpec { unset_env, ..ProgramSpec::default() });
+            launcher(&ServiceSpec { unset_env, ..ServiceSpec::default() });
         let output = std::process::Command::new(shell)
             .args(arguments)
             .args(["sh", "-c", "echo ${TOPIC-unset} $GROUP"])

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::observed::Services;
 use crate::env::EnvError;
 use crate::evidence::event::Process;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 /// An instance that has only exited by itself keeps its version.
 pub(super) fn runs_old(services: Services<'_>, process: &Process) -> bool {
@@ -22,9 +22,9 @@ pub(super) fn runs_old(services: Services<'_>, process: &Process) -> bool {
 
 pub(super) fn service_of<'a>(
     services: Services<'_>,
-    program: &'a ProgramSpec,
+    program: &'a ServiceSpec,
     process: &Process,
-) -> Result<Cow<'a, ProgramSpec>, EnvError> {
+) -> Result<Cow<'a, ServiceSpec>, EnvError> {
     let Some(deployment) = program.deployment.as_ref().filter(|_| runs_old(services, process))
     else {
         return Ok(Cow::Borrowed(program));
@@ -32,7 +32,7 @@ pub(super) fn service_of<'a>(
     let old = deployment.old.as_deref().ok_or_else(|| {
         EnvError::new("the old version", "it is not saved: repeat `ackproof try --against`")
     })?;
-    Ok(Cow::Owned(ProgramSpec {
+    Ok(Cow::Owned(ServiceSpec {
         command: old.command.clone(),
         directory: old.directory.clone(),
         env: old.env.clone(),

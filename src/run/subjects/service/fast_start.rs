@@ -17,7 +17,7 @@ use crate::process::jvm::{FastStartError, JarCommand, PreparedJar};
 use crate::process::spawner::ProcessSpec;
 use crate::run::context::UnitContext;
 use crate::run::supervisor_state::SupervisorState;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 static STATE: PerRound<State> = PerRound::new(State {
     jars: Vec::new(),
@@ -47,7 +47,7 @@ impl State {
 }
 
 /// Of the placeholders, only `{env:NAME}` is the same for every process.
-pub(super) fn jar_command(program: &ProgramSpec) -> Result<JarCommand, FastStartError> {
+pub(super) fn jar_command(program: &ServiceSpec) -> Result<JarCommand, FastStartError> {
     if !program.runs_on_host() {
         return Err(FastStartError::InContainer);
     }
@@ -120,7 +120,7 @@ async fn advance(command: &JarCommand, writer: &str) -> Result<(), FastStartErro
 pub(super) fn apply(
     context: &UnitContext,
     process: &Process,
-    program: &ProgramSpec,
+    program: &ServiceSpec,
     built: &mut ProcessSpec,
 ) {
     if !program.fast_start {

@@ -11,7 +11,7 @@ use crate::process::spawner::ProcessSpec;
 use crate::reports::progress::ProgressEvent;
 use crate::run::context::UnitContext;
 use crate::run::supervisor_state::SupervisorState;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 const NOTE: &str = "the service runs on a JVM, which starts faster here with \
     -XX:TieredStopAtLevel=1; to turn that off, pass --unset-env JAVA_TOOL_OPTIONS (in a suite: \
@@ -70,7 +70,7 @@ pub(super) fn keys(
 pub(in crate::run) fn try_without(context: &UnitContext, failed: &Process) -> bool {
     let spec = context.worker_spec(failed).and_then(|worker| worker.program.as_ref());
     let (program, instance) = keys(context.supervisor(), &context.tag, failed);
-    spec.is_some_and(ProgramSpec::takes_jvm_options)
+    spec.is_some_and(ServiceSpec::takes_jvm_options)
         && STARTS.lock().begin_trial(&program, &instance)
 }
 
@@ -89,12 +89,12 @@ pub(super) fn add(
     supervisor: &SupervisorState,
     unit_tag: &str,
     process: &Process,
-    spec: &ProgramSpec,
+    spec: &ServiceSpec,
     command: &mut ProcessSpec,
 ) {
     let (program, instance) = keys(supervisor, unit_tag, process);
     if spec.takes_jvm_options() && STARTS.lock().gives_options(&program, &instance) {
-        let of_runner = std::env::var(ProgramSpec::JVM_VARIABLE).ok();
+        let of_runner = std::env::var(ServiceSpec::JVM_VARIABLE).ok();
         let inherited = of_runner.filter(|_| command.image.is_none());
         jvm::add_options(&mut command.env, inherited);
     }

@@ -14,7 +14,7 @@ use crate::evidence::hashing::sha256_of;
 use crate::process::spawner::ProcessSpec;
 use crate::proxy::login::Launch;
 use crate::run::supervisor_state::SupervisorState;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 /// By process tag, or by the address of a Compose dependency.
 #[derive(Debug, Default)]
@@ -32,7 +32,7 @@ pub(super) fn add(
     supervisor: &SupervisorState,
     unit_tag: &str,
     process: &Process,
-    program: &ProgramSpec,
+    program: &ServiceSpec,
     built: &ProcessSpec,
 ) {
     let tag = tag_of(unit_tag, process);
@@ -87,7 +87,7 @@ pub(in crate::run) fn take_tls_failure(launch: &Launch) -> bool {
     launch.unfinished_tls.swap(0, Ordering::SeqCst) > 0
 }
 
-fn identify(program: &ProgramSpec, image: Option<&str>) -> String {
+fn identify(program: &ServiceSpec, image: Option<&str>) -> String {
     // The port of a registry can differ between units.
     static PORT: LazyLock<Regex> = LazyLock::new(|| Regex::new(":[0-9]+").expect("a pattern"));
     let settings = format!("{:?} {:?}", program.command, program.env);
@@ -103,13 +103,13 @@ mod tests {
     #[test]
     fn another_command_checkout_or_image_is_another_program_but_another_port_is_not() {
         let program =
-            |line: &str| ProgramSpec { command: vec![line.to_owned()], ..ProgramSpec::default() };
+            |line: &str| ServiceSpec { command: vec![line.to_owned()], ..ServiceSpec::default() };
         let service = program("v1 localhost:4001");
         let identity = identify(&service, None);
         assert_eq!(identity, identify(&program("v1 localhost:4002"), None));
         assert_ne!(identity, identify(&program("v2 localhost:4001"), None));
         assert_ne!(identity, identify(&service, Some("app:1")));
-        let old = ProgramSpec { directory: Some(String::from("old")), ..service };
+        let old = ServiceSpec { directory: Some(String::from("old")), ..service };
         assert_ne!(identity, identify(&old, None));
     }
 }

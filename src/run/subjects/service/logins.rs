@@ -28,7 +28,7 @@ struct Logins {
 
 /// Makes the proxy pass the logins of the unit's services here.
 pub(in crate::run) fn attach(context: &Arc<UnitContext>, connections: &UnitConnections) {
-    if context.unit.programs().next().is_none() {
+    if context.unit.services().next().is_none() {
         return;
     }
     let logins = Arc::new(Logins { context: Arc::downgrade(context), recorded: Mutex::default() });
@@ -96,7 +96,7 @@ impl Logins {
                 claim_main_database(&context.unit, None);
             }
         }
-        let has_given_name = context.unit.programs().any(|program| program.database_name.is_some());
+        let has_given_name = context.unit.services().any(|service| service.database_name.is_some());
         let name = requested.database.as_str();
         let means_main = || !has_given_name && claim_main_database(&context.unit, Some(name));
         let database = postgres.admit_database(name, client, means_main).await?;
@@ -123,7 +123,7 @@ fn claim_main_database(unit: &Unit, alias: Option<&str>) -> bool {
     let mut workers = unit.workers.values();
     let consumer = workers.find(|worker| worker.role == Role::Consumer && worker.program.is_some());
     let program = consumer.and_then(|worker| worker.program.as_ref());
-    let program = program.or_else(|| unit.programs().next());
+    let program = program.or_else(|| unit.services().next());
     // Arguments can have values that differ between units, such as the port of a registry.
     let service = program.map(|own| (&own.compose, &own.image, own.command.first(), &own.schema));
     let mut claims = CLAIMS.lock();

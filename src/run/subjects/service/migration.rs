@@ -15,7 +15,7 @@ use crate::names::Cause;
 use crate::process::tree::KillTreeOnDrop;
 use crate::run::context::{UnitContext, abort};
 use crate::suite::model::WorkerSpec;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
 
 #[async_trait]
@@ -24,9 +24,9 @@ impl Migrator for UnitContext {
         &self,
         name: &str,
         spec: &WorkerSpec,
-        program: &ProgramSpec,
+        program: &ServiceSpec,
     ) -> Result<(), EnvError> {
-        let migration = ProgramSpec { command: program.migrate.clone(), ..program.clone() };
+        let migration = ServiceSpec { command: program.migrate.clone(), ..program.clone() };
         let mut process = Process { worker: format!("{name}-migrate"), incarnation: 1 };
         let mut failures = Vec::new();
         for _ in 0..RETRY_ATTEMPTS {
@@ -66,7 +66,7 @@ fn prepare_repetition(context: &UnitContext, failed: &Process) -> bool {
 async fn run_once(
     context: &UnitContext,
     spec: &WorkerSpec,
-    migration: &ProgramSpec,
+    migration: &ServiceSpec,
     process: &Process,
 ) -> Result<(Option<Exit>, String), EnvError> {
     let UnitContext { spawner, tag, .. } = context;

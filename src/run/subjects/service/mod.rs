@@ -109,7 +109,7 @@ impl Subject for Service<'_> {
         let records_late = effects::are_recorded_late(&context.unit);
         let has_handover =
             context.unit.faults.iter().any(|fault| handover::target_worker(fault).is_some());
-        let needs_backlog = context.unit.programs().any(|program| program.backlog);
+        let needs_backlog = context.unit.services().any(|service| service.backlog);
         let is_needed =
             (records_late || has_handover || needs_backlog) && self.work_begins(workers);
         if !is_needed || !context.supervisor().begin_audit() {
@@ -323,7 +323,7 @@ impl Subject for Service<'_> {
             let mut poison = context.unit.workload.poison.iter();
             poison.any(|ordinal| progress.has_received(process, &event_id(*ordinal)))
         });
-        let timeout_s = context.unit.programs().find_map(|program| program.publish_timeout_s);
+        let timeout_s = context.unit.services().find_map(|service| service.publish_timeout_s);
         let timeout = Duration::from_secs(timeout_s.unwrap_or(DEFAULT_PUBLISH_TIMEOUT_S).into());
         let is_late = context.supervisor().status().idle.has_paused_for(timeout);
         receivers.any(|process| {

@@ -19,7 +19,7 @@ use crate::process::network::{self, CannotClose, ClosedNetwork, Observer};
 use crate::run::context::UnitContext;
 use crate::run::supervisor_state::SupervisorState;
 use crate::suite::compose::containers_in;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 /// The most addresses that a unit records for its start, and again for its events.
 const MAX_ADDRESSES: usize = 100;
@@ -56,10 +56,10 @@ fn state_of(supervisor: &SupervisorState) -> MutexGuard<'_, State> {
 
 /// Fails before anything starts if a program needs a closed network that it cannot have.
 pub(crate) fn check_support(units: &[Unit]) -> Result<(), CannotClose> {
-    let needs_filter = |program: &ProgramSpec| {
-        !program.has_open_network() && (program.runs_on_host() || program.has_outside_store())
+    let needs_filter = |service: &ServiceSpec| {
+        !service.has_open_network() && (service.runs_on_host() || service.has_outside_store())
     };
-    if units.iter().flat_map(Unit::programs).any(needs_filter) {
+    if units.iter().flat_map(Unit::services).any(needs_filter) {
         network::check_support()?;
     }
     Ok(())
@@ -68,18 +68,18 @@ pub(crate) fn check_support(units: &[Unit]) -> Result<(), CannotClose> {
 /// `None` if the user has opened the network, or the process has its Compose project's own.
 pub(super) fn of_process(
     context: &UnitContext,
-    program: &ProgramSpec,
+    service: &ServiceSpec,
     process: &Process,
     env: &BTreeMap<String, String>,
 ) -> Option<ClosedNetwork> {
-    if program.has_open_network() || program.is_compose_service() {
+    if service.has_open_network() || service.is_compose_service() {
         return None;
     }
-    let mut reach = program.reachable_addresses();
+    let mut reach = service.reachable_addresses();
     // The user has given these to ackproof, for the program's use.
-    let registry = program.registry.as_deref().and_then(|url| resolve_references(url).ok());
+    let registry = service.registry.as_deref().and_then(|url| resolve_references(url).ok());
     reach.extend(registry.as_deref().and_then(Address::of_url));
-    if !containers_in(&program.command).is_empty() {
+    if !containers_in(&service.command).is_empty() {
         reach.extend(Endpoint::current().ok().and_then(|engine| engine.address()));
     }
     let observer = ProcessObserver {
@@ -87,11 +87,11 @@ pub(super) fn of_process(
         process: process.clone(),
         role: context.role(process),
         env: env.clone(),
-        directory: program.directory.clone(),
+        directory: service.directory.clone(),
     };
     Some(ClosedNetwork {
         reach,
-        ignored: program.ignored_addresses(),
+        ignored: service.ignored_addresses(),
         observer: Arc::new(observer),
     })
 }

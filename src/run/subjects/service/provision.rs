@@ -49,7 +49,7 @@ pub(in crate::run) fn apply_service_names(unit: &Unit, mut names: UnitNames) -> 
         names.redriver.insert_str(0, "ackproof-");
     }
     apply_groups(unit, &mut names);
-    if let Some(source) = unit.programs().find_map(|program| program.topics.first()) {
+    if let Some(source) = unit.services().find_map(|service| service.topics.first()) {
         names.source = topics::resolve(unit, &names, source);
     } else if is_pulsar && unit.takes_requests() && unit.has_fixed_names() {
         // Interactions name a topic without its namespace, and `orders` may be the service's own.
@@ -60,7 +60,7 @@ pub(in crate::run) fn apply_service_names(unit: &Unit, mut names: UnitNames) -> 
     if let Some(dlq) = declared_dlq.or(unit.has_fixed_names().then_some(default_dlq)) {
         names.dead_letter = topics::resolve(unit, &names, dlq);
     }
-    if let Some(retry) = unit.programs().find_map(|program| program.retry_topic.as_ref()) {
+    if let Some(retry) = unit.services().find_map(|service| service.retry_topic.as_ref()) {
         names.retry = topics::resolve(unit, &names, retry);
     }
     names
@@ -68,7 +68,7 @@ pub(in crate::run) fn apply_service_names(unit: &Unit, mut names: UnitNames) -> 
 
 /// In a program's `group`, `{group}` stands for the generated name that it replaces.
 fn apply_groups(unit: &Unit, names: &mut UnitNames) {
-    let source_setting = unit.programs().find_map(|program| program.topics.first());
+    let source_setting = unit.services().find_map(|service| service.topics.first());
     let source = topics::resolve(unit, names, source_setting.map_or("{topic}", String::as_str));
     let derive = |setting: &str, generated: &str| {
         fill_placeholders(setting, &[("topic", source.as_str()), ("group", generated)])
@@ -155,9 +155,9 @@ pub(super) async fn open_ports(
     context: &UnitContext,
     listeners: &mut Vec<TcpProxy>,
 ) -> Result<(), EnvError> {
-    for program in context.unit.programs() {
+    for service in context.unit.services() {
         for (port, server) in
-            [(program.broker_port, &context.server), (program.database_port, &context.database)]
+            [(service.broker_port, &context.server), (service.database_port, &context.database)]
         {
             let Some(port) = port else { continue };
             if listeners.iter().all(|listener| listener.port() != port) {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::fast_start;
 use crate::env::round::PerRound;
 use crate::evidence::event::Process;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 /// In the order in which they began.
 static STARTS: PerRound<Vec<Start>> = PerRound::new(Vec::new());
@@ -17,8 +17,8 @@ struct Start {
     subscribed: Option<Instant>,
 }
 
-pub(super) fn note_spawn(unit_tag: &str, process: &Process, program: &ProgramSpec) {
-    if !program.fast_start && fast_start::jar_command(program).is_ok() {
+pub(super) fn note_spawn(unit_tag: &str, process: &Process, service: &ServiceSpec) {
+    if !service.fast_start && fast_start::jar_command(service).is_ok() {
         let tag = format!("{unit_tag}/{process}");
         STARTS.lock().push(Start { tag, began: Instant::now(), subscribed: None });
     }

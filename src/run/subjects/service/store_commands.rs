@@ -20,7 +20,7 @@ use crate::process::tree::{KillTreeOnDrop, TAG_VARIABLE};
 use crate::run::context::{UnitContext, abort};
 use crate::run::log_lines::last_lines;
 use crate::run::triggers::http::Endpoints;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 const MAX_OUTPUT_MIB: usize = 64;
 const MAX_OUTPUT_BYTES: usize = MAX_OUTPUT_MIB << 20;
@@ -79,7 +79,7 @@ async fn build_once(
     let spec = &context.unit.workers[worker];
     let service = spec.program.clone().unwrap_or_default();
     // The command runs on the host, because the image of a service has no client for its stores.
-    let program = ProgramSpec {
+    let program = ServiceSpec {
         command: words.to_vec(),
         directory: None,
         image: None,

@@ -20,7 +20,7 @@ use crate::run::progress::UnitProgress;
 use crate::run::supervisor_state::elapsed;
 use crate::spec::script::CAPABILITY;
 use crate::suite::model::WorkerSpec;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::suite::{load, manifest};
 
 const WORKER: &str = "consumer";
@@ -48,7 +48,7 @@ impl Run {
     fn on(broker: BrokerKind) -> Self {
         let mut spec: WorkerSpec =
             serde_json::from_value(json!({"role": "consumer"})).expect("a worker");
-        spec.program = Some(ProgramSpec::default());
+        spec.program = Some(ServiceSpec::default());
         let workers = BTreeMap::from([(WORKER.to_owned(), spec)]);
         let mut unit = Unit { broker, workers, ..any_unit() };
         unit.phases.clear();

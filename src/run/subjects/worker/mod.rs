@@ -31,7 +31,7 @@ impl Subject for ProtocolWorker<'_> {
     async fn prepare(&self) -> Result<(), EnvError> {
         let unit = &self.0.unit;
         // A service waits for the slot itself, and a long workload never rests.
-        if unit.programs().next().is_none() && !feed::is_streamed(unit) {
+        if unit.services().next().is_none() && !feed::is_streamed(unit) {
             activity::wait_for_start_slot(self.0).await;
         }
         Ok(())

@@ -53,11 +53,11 @@ fn find_conflict(validator: &Validator, rule: &AttributeRule) -> Option<(Rule, &
     let has_raw_payload = workload.bytes.iter().any(|raw| rule.of.matches(raw.event, workload));
     let mut conflicts = workload.again.iter().filter(|again| again.payload == RepeatPayload::Other);
     let has_conflicting_copy = conflicts.any(|again| rule.of.matches(again.event, workload));
-    let has_template = validator.programs().any(|program| program.message.is_some());
+    let has_template = validator.services().any(|service| service.message.is_some());
     let has_application = validator.workers().any(|(_, spec)| spec.role == Role::Application);
     let lacks_coordinator = validator.runs_on(BrokerKind::Pulsar)
         && !validator.scenario.topology.has_transaction_coordinator();
-    let api = validator.programs().find(|program| program.request.is_some());
+    let api = validator.services().find(|service| service.request.is_some());
     Some(match rule.has {
         attribute if attribute.needs_state_check() && !validator.has_state_check() => {
             (Rule::NothingToExamine, "this attribute requires the `state` check")
@@ -65,7 +65,7 @@ fn find_conflict(validator: &Validator, rule: &AttributeRule) -> Option<(Rule, &
         PublishAttribute::Concurrent if api.is_none() => {
             (Rule::WrongForRole, "`concurrent` requires a program with `request`")
         }
-        PublishAttribute::Copied if api.is_some_and(|program| !program.retry_requests) => {
+        PublishAttribute::Copied if api.is_some_and(|service| !service.retry_requests) => {
             (Rule::Contradiction, "`copied` repeats a request: set `retry_requests`")
         }
         PublishAttribute::DeliverAfterMs(_) if validator.runs_on(BrokerKind::Kafka) => {

@@ -21,11 +21,11 @@ impl Environment {
     ) -> Self {
         let group = consumer.destination.as_ref().and_then(|name| topology.destinations.get(name));
         let can_scale = group.is_none_or(|group| group.subscription != SubscriptionType::Exclusive)
-            && consumer.program.as_ref().is_none_or(|program| !program.single_instance);
+            && consumer.program.as_ref().is_none_or(|service| !service.single_instance);
         let has_outputs =
-            consumer.program.as_ref().is_some_and(|program| !program.outputs.is_empty());
+            consumer.program.as_ref().is_some_and(|service| !service.outputs.is_empty());
         let has_endpoints =
-            consumer.program.as_ref().is_some_and(|program| !program.http.is_empty());
+            consumer.program.as_ref().is_some_and(|service| !service.http.is_empty());
         let (nodes, processes) = (topology.nodes, consumer.count);
         Self { broker, nodes, processes, can_scale, has_outputs, has_endpoints }
     }

@@ -4,30 +4,30 @@ use crate::spec::duration::DurationSpec;
 use crate::spec::http::{HttpAction, HttpFaultSpec};
 use crate::suite::endpoint::EndpointSpec;
 use crate::suite::problem::suggest;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
 use crate::suite::validator::Validator;
 
 /// Every program of a scenario can call the endpoints that any of them declares.
 fn declared_endpoints(validator: &Validator) -> Vec<EndpointSpec> {
-    validator.programs().flat_map(|program| program.http.iter().cloned()).collect()
+    validator.services().flat_map(|service| service.http.iter().cloned()).collect()
 }
 
-pub(super) fn validate_service(validator: &mut Validator, route: &YamlPath, program: &ProgramSpec) {
+pub(super) fn validate_service(validator: &mut Validator, route: &YamlPath, service: &ServiceSpec) {
     let endpoints = declared_endpoints(validator);
-    if let Some(name) = program.first_unknown_endpoint(&endpoints) {
+    if let Some(name) = service.first_unknown_endpoint(&endpoints) {
         let message = format!("unknown HTTP endpoint in `{{http:{name}}}`");
         let help = format!("add `http: [{{name: {name}}}]` to the program");
         validator.report_with_help(Rule::OutOfBounds, route, message, help);
     }
-    for (index, endpoint) in program.http.iter().enumerate() {
+    for (index, endpoint) in service.http.iter().enumerate() {
         if endpoints.iter().any(|other| other.name == endpoint.name && other != endpoint) {
             let message = format!("HTTP endpoint `{}` has two definitions", endpoint.name);
             validator.report(Rule::DuplicateName, &route.key("http").item(index), message);
         }
     }
-    if !program.http.is_empty() && !validator.has_state_check() {
+    if !service.http.is_empty() && !validator.has_state_check() {
         let message = "only the `state` check compares HTTP requests: add it";
         validator.report(Rule::NothingToExamine, &route.key("http"), message);
     }

@@ -10,7 +10,7 @@ use crate::spec::republish::RepublishSpec;
 use crate::spec::rolling_restart::RollingRestartSpec;
 use crate::suite::model::WorkerSpec;
 use crate::suite::problem::ProblemDetails;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
 use crate::suite::validator::Validator;
@@ -19,12 +19,12 @@ pub(super) fn validate(
     validator: &mut Validator,
     worker_route: &YamlPath,
     worker: &WorkerSpec,
-    program: &ProgramSpec,
+    service: &ServiceSpec,
 ) {
     let route = worker_route.key("program");
     let has_state_check = validator.has_state_check();
-    super::http::validate_service(validator, &route, program);
-    super::requests::validate(validator, &route, worker.role, program);
+    super::http::validate_service(validator, &route, service);
+    super::requests::validate(validator, &route, worker.role, service);
     let is_supported = match worker.role {
         Role::Consumer | Role::Redriver => true,
         Role::Producer | Role::Relay => has_state_check,
@@ -50,28 +50,28 @@ pub(super) fn validate(
             validator.report_with_help(Rule::WrongForRole, &worker_route.key(key), message, help);
         }
     }
-    let lacks_command = program.command.first().is_none_or(|name| name.trim().is_empty());
-    if lacks_command && program.runs_on_host() {
+    let lacks_command = service.command.first().is_none_or(|name| name.trim().is_empty());
+    if lacks_command && service.runs_on_host() {
         validator.report(Rule::EmptyCommand, &route.key("command"), "the command is empty");
     }
-    if let Some(message) = program.validation_error(has_state_check) {
+    if let Some(message) = service.validation_error(has_state_check) {
         validator.report(Rule::OutOfBounds, &route, message);
     }
-    if !has_state_check && !program.subscriptions.is_empty() {
+    if !has_state_check && !service.subscriptions.is_empty() {
         let message = "`subscriptions` requires the `state` check";
         validator.report(Rule::NothingToExamine, &route, message);
     }
-    for message in program.placeholder_warnings(has_state_check) {
+    for message in service.placeholder_warnings(has_state_check) {
         let help = String::from("move or remove the placeholder, unless you mean this text");
         let warning = ProblemDetails::new(message).help(help).warning();
         validator.report_diagnostic(Rule::OutOfBounds, &route, warning);
     }
     let can_probe = has_state_check && worker.role == Role::Consumer;
-    if program.has_outside_store() && !can_probe {
+    if service.has_outside_store() && !can_probe {
         let message = "`probes` and `reset` require a consumer and the `state` check";
         validator.report(Rule::WrongForRole, &route, message);
     }
-    if program.effects.is_empty() && worker.role == Role::Consumer && !has_state_check {
+    if service.effects.is_empty() && worker.role == Role::Consumer && !has_state_check {
         let message = "`effects` lists no tables: list them, or use the `state` check";
         validator.report(Rule::NothingToExamine, &route.key("effects"), message);
     }
@@ -83,7 +83,7 @@ pub(super) fn validate_republish(
     spec: &RepublishSpec,
 ) {
     let events = validator.scenario.workload.events;
-    let message = if !validator.programs().any(|program| program.outputs.contains(&spec.topic)) {
+    let message = if !validator.services().any(|service| service.outputs.contains(&spec.topic)) {
         format!("`{}` is not among the `outputs` of a program", spec.topic.escape_debug())
     } else if let Some(event) = spec.event.filter(|event| !(1..=events).contains(event)) {
         format!("unknown event {event}: the workload has {events}")
@@ -123,13 +123,13 @@ pub(super) fn validate_state_check(validator: &mut Validator, route: &YamlPath, 
         }
     }
     let check_names = || validator.checks().map(CheckSpec::name);
-    let programs = || validator.consumers().filter_map(|(_, consumer)| consumer.program.as_ref());
+    let services = || validator.consumers().filter_map(|(_, consumer)| consumer.program.as_ref());
     let counts_effects = check_names().any(|name| matches!(name, "effects" | "conserved" | "lost"));
-    let message = if programs().next().is_none() {
+    let message = if services().next().is_none() {
         "`state` requires a consumer with `program`"
     } else if check_names().filter(|name| *name == "state").count() > 1 {
         "a scenario can have only one `state` check"
-    } else if counts_effects && programs().any(|program| program.effects.is_empty()) {
+    } else if counts_effects && services().any(|service| service.effects.is_empty()) {
         "checks that count effects beside `state` require `effects` in the program"
     } else if !spec.references.is_empty() || spec.withheld.is_some() || !spec.unsent.is_empty() {
         "`references`, `withheld` and `unsent` are set by the planner: remove them"
@@ -184,7 +184,7 @@ fn validate_scale(
         format!("`keys` is {}: expected 1 to {}", size.keys, size.events)
     } else if has_chaos || spec.bad_message_before.is_some() || !workload.poison.is_empty() {
         String::from("`scaled_from` cannot be used with `chaos`, bad messages or `poison`")
-    } else if validator.programs().any(|program| program.request.is_some()) {
+    } else if validator.services().any(|service| service.request.is_some()) {
         String::from("`scaled_from` needs a topic instead of `request`")
     } else {
         return;
@@ -201,7 +201,7 @@ pub(super) fn validate_rolling_restart(
     let Some(worker) = validator.require_worker(&route, &spec.worker) else { return };
     let has_own_producer =
         validator.workers().any(|(_, spec)| spec.role == Role::Producer && spec.program.is_some());
-    let reads_topic = worker.program.as_ref().is_some_and(|program| program.request.is_none());
+    let reads_topic = worker.program.as_ref().is_some_and(|service| service.request.is_none());
     let instances = worker.count.saturating_add(spec.surge.into());
     let message = if worker.role != Role::Consumer || !reads_topic || instances < 2 {
         "`rolling_restart` requires a consumer with `program`, and `surge` or a `count` of at \

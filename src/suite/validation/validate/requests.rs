@@ -2,7 +2,7 @@
 
 use crate::names::Role;
 use crate::spec::FaultSpec;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::suite::request::{RequestLine, check_header};
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
@@ -12,7 +12,7 @@ pub(super) fn validate(
     validator: &mut Validator,
     route: &YamlPath,
     role: Role,
-    program: &ProgramSpec,
+    program: &ServiceSpec,
 ) {
     if let Some(message) = conflict(validator, role, program) {
         validator.report(Rule::WrongForRole, route, message);
@@ -42,29 +42,29 @@ pub(super) fn validate(
     }
 }
 
-fn conflict(validator: &Validator, role: Role, program: &ProgramSpec) -> Option<&'static str> {
-    let has_requests = program.request_lines().next().is_some();
-    if !has_requests && !program.request_headers.is_empty() {
+fn conflict(validator: &Validator, role: Role, service: &ServiceSpec) -> Option<&'static str> {
+    let has_requests = service.request_lines().next().is_some();
+    if !has_requests && !service.request_headers.is_empty() {
         return Some("`request_headers` requires a request");
     }
     if has_requests && (role != Role::Consumer || !validator.has_state_check()) {
         return Some("requests require a consumer and the `state` check");
     }
-    if program.request.is_none() {
-        return program.retry_requests.then_some("`retry_requests` requires `request`");
+    if service.request.is_none() {
+        return service.retry_requests.then_some("`retry_requests` requires `request`");
     }
-    let programs =
+    let services =
         || validator.workers().filter_map(|(_, one)| Some((one.role, one.program.as_ref()?)));
     let workload = &validator.scenario.workload;
-    if programs().filter(|(_, other)| other.request.is_some()).count() > 1 {
+    if services().filter(|(_, other)| other.request.is_some()).count() > 1 {
         Some("only one program can have `request`")
-    } else if programs().any(|(role, _)| matches!(role, Role::Producer | Role::Redriver)) {
+    } else if services().any(|(role, _)| matches!(role, Role::Producer | Role::Redriver)) {
         Some("`request` cannot be used with a producer or redriver that has a `program`")
     } else if validator.faults().any(|fault| matches!(fault, FaultSpec::Chaos(_))) {
         Some("`request` cannot be used with a `chaos` fault")
-    } else if program.backlog || !workload.poison.is_empty() || !workload.bytes.is_empty() {
+    } else if service.backlog || !workload.poison.is_empty() || !workload.bytes.is_empty() {
         Some("`backlog`, `workload.poison` and `workload.bytes` need a topic instead of `request`")
-    } else if !workload.again.is_empty() && !program.retry_requests {
+    } else if !workload.again.is_empty() && !service.retry_requests {
         Some("`workload.again` repeats requests: set `retry_requests` if the clients do so")
     } else {
         None

@@ -20,7 +20,7 @@ use crate::names::interaction::Interaction;
 use crate::proxy::UnitConnections;
 use crate::run::context::UnitContext;
 use crate::spec::cut::ServerRole;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::suite::request::RequestLine;
 use crate::wire::generated_ids::GeneratedIds;
 
@@ -63,12 +63,12 @@ fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
 struct Route<'a> {
     line: RequestLine<'a>,
     /// The program that declares it, and has its headers.
-    program: &'a ProgramSpec,
+    program: &'a ServiceSpec,
     worker: &'a str,
 }
 
 /// Validation has refused every line that is invalid or means no worker.
-fn routes(context: &UnitContext, lines_of: fn(&ProgramSpec) -> &[String]) -> Vec<Route<'_>> {
+fn routes(context: &UnitContext, lines_of: fn(&ServiceSpec) -> &[String]) -> Vec<Route<'_>> {
     let workers = context.unit.workers.iter();
     let services = workers.filter_map(|(name, spec)| Some((name, spec.program.as_ref()?)));
     let mut routes = Vec::new();
@@ -84,7 +84,7 @@ fn routes(context: &UnitContext, lines_of: fn(&ProgramSpec) -> &[String]) -> Vec
 
 /// Starts the tasks that a unit with requests needs, before any of its workers.
 pub(in crate::run) fn start(context: &Arc<UnitContext>) {
-    if context.unit.programs().any(|program| program.request_lines().next().is_some()) {
+    if context.unit.services().any(|service| service.request_lines().next().is_some()) {
         context.spawn(preparation::watch_processes);
     }
     if let Some(proxies) = context.proxies().filter(|_| context.unit.takes_requests()) {

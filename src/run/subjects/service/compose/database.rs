@@ -23,8 +23,8 @@ impl ProjectDatabase {
     /// Takes the schemas from the unit's programs, because a dependency may need the tables.
     pub(super) fn take_from(unit: &mut Unit, stack: &Stack) -> Self {
         let mut schemas = Vec::new();
-        for program in unit.workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
-            let schema = std::mem::take(&mut program.schema);
+        for service in unit.workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
+            let schema = std::mem::take(&mut service.schema);
             if !schema.is_empty() && !schemas.contains(&schema) {
                 schemas.push(schema);
             }
@@ -43,9 +43,9 @@ impl ProjectDatabase {
             return servers.acquire_private_copy(&unit.database).await;
         };
         let has_schema = !self.schemas.is_empty();
-        let has_migration = unit.programs().any(|program| !program.migrate.is_empty());
-        let database_name = unit.programs().find_map(|program| program.database_name.clone());
-        let compose = unit.programs().find_map(|program| program.compose.clone());
+        let has_migration = unit.services().any(|service| !service.migrate.is_empty());
+        let database_name = unit.services().find_map(|service| service.database_name.clone());
+        let compose = unit.services().find_map(|service| service.compose.clone());
         let mut request = SeedRequest {
             compose: compose.unwrap_or_default(),
             pinned: unit.database.clone(),

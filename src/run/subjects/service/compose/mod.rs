@@ -49,7 +49,7 @@ use crate::run::context::{UnitContext, abort};
 use crate::run::servers::BootSetup;
 use crate::run::triggers::http::Endpoints;
 use crate::suite::compose::container_placeholder;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 /// As defaults, these would mix with the addresses and the login of the Compose file.
 const LIBPQ_VARIABLES: [&str; 5] = ["PGHOST", "PGPORT", "PGDATABASE", "PGUSER", "PGPASSWORD"];
@@ -111,7 +111,7 @@ pub(super) fn fill_containers(context: &UnitContext, template: &str) -> String {
 /// Moves a process of a Compose service into its container. Other processes stay as they are.
 pub(super) async fn place(
     context: &UnitContext,
-    program: &ProgramSpec,
+    program: &ServiceSpec,
     process: &Process,
     mut spec: ProcessSpec,
 ) -> Result<ProcessSpec, EnvError> {
@@ -198,7 +198,7 @@ impl ComposeUnit {
         Ok(())
     }
 
-    pub(in crate::run) fn service_of(&self, program: &ProgramSpec) -> Option<&Service> {
+    pub(in crate::run) fn service_of(&self, program: &ServiceSpec) -> Option<&Service> {
         let name = &program.compose.as_ref()?.service;
         self.stack.services.iter().find(|service| service.name == *name)
     }

@@ -6,7 +6,7 @@ use crate::containers::compose::stack::{OldService, Replacement, Selection, Stac
 use crate::names::BrokerKind;
 use crate::plan::Unit;
 use crate::suite::compose::container_placeholder;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 /// Why a unit cannot run its Compose project.
 #[derive(Debug, thiserror::Error)]
@@ -48,12 +48,12 @@ fn has_same_stack(unit: &Unit, other: &Unit) -> bool {
     unit.broker == other.broker
         && unit.server.cluster_file == other.server.cluster_file
         && unit.database.then.is_some() == other.database.then.is_some()
-        && unit.programs().eq(other.programs())
+        && unit.services().eq(other.services())
 }
 
 /// `None` if the unit has no Compose service. The error names what is unsupported.
 pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, Refusal> {
-    let mut specs = unit.programs().filter_map(|program| program.compose.as_ref());
+    let mut specs = unit.services().filter_map(|program| program.compose.as_ref());
     let Some(spec) = specs.next() else { return Ok(None) };
     if specs.any(|other| {
         other.files != spec.files || other.service.is_empty() != spec.service.is_empty()
@@ -63,11 +63,11 @@ pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, Refusal> {
     if unit.server.cluster_file.is_some() || unit.database.then.is_some() {
         return Err(Refusal::UnsupportedServers);
     }
-    let endpoints = unit.programs().flat_map(|program| &program.http);
-    let probed: Vec<&str> = unit.programs().flat_map(ProgramSpec::probed_services).collect();
+    let endpoints = unit.services().flat_map(|program| &program.http);
+    let probed: Vec<&str> = unit.services().flat_map(ServiceSpec::probed_services).collect();
     let mut runner_hosts = tunnel::runner_hosts(unit);
     runner_hosts.extend(probed.iter().map(|name| (*name).to_owned()));
-    let specs = unit.programs().filter_map(|program| program.compose.as_ref());
+    let specs = unit.services().filter_map(|program| program.compose.as_ref());
     let mut services: Vec<String> = specs.map(|spec| spec.service.clone()).collect();
     services.retain(|name| !name.is_empty());
     services.sort();
@@ -76,12 +76,12 @@ pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, Refusal> {
         services,
         endpoints: endpoints.map(|endpoint| endpoint.name.clone()).collect(),
         runner_hosts,
-        has_own_schema: unit.programs().any(creates_tables),
+        has_own_schema: unit.services().any(creates_tables),
         redirected: redirected_servers(unit),
-        database_port: unit.programs().find_map(|program| program.database_port),
+        database_port: unit.services().find_map(|program| program.database_port),
     };
     let mut stack = Stack::load(&spec.files, &selection)?;
-    for spec in unit.programs().filter_map(|program| program.compose.as_ref()) {
+    for spec in unit.services().filter_map(|program| program.compose.as_ref()) {
         let service = stack.services.iter_mut().find(|service| service.name == spec.service);
         if let Some(service) = service.filter(|_| spec.image.is_some()) {
             service.image.clone_from(&spec.image);
@@ -110,22 +110,22 @@ pub(super) fn old_service_of(unit: &Unit) -> Result<Option<OldService>, Refusal>
     Ok(stack_of(&old_unit)?.and_then(OldService::of))
 }
 
-fn creates_tables(program: &ProgramSpec) -> bool {
-    !program.schema.is_empty() || !program.migrate.is_empty()
+fn creates_tables(service: &ServiceSpec) -> bool {
+    !service.schema.is_empty() || !service.migrate.is_empty()
 }
 
 /// The servers for which the user passes a placeholder or names a port.
 fn redirected_servers(unit: &Unit) -> Vec<Replacement> {
     let mut servers = Vec::new();
-    for program in unit.programs().filter(|program| program.compose.is_some()) {
+    for service in unit.services().filter(|service| service.compose.is_some()) {
         let passes = |placeholders: &[&str]| {
-            let mut texts = program.command.iter().chain(program.env.values());
+            let mut texts = service.command.iter().chain(service.env.values());
             texts.any(|text| placeholders.iter().any(|placeholder| text.contains(placeholder)))
         };
-        if program.broker_port.is_some() || passes(&["{broker}", "{broker_port}"]) {
+        if service.broker_port.is_some() || passes(&["{broker}", "{broker_port}"]) {
             servers.push(Replacement::Broker(unit.broker));
         }
-        if program.database_port.is_some()
+        if service.database_port.is_some()
             || passes(&["{database}", "{database_port}", "{jdbc_url}"])
         {
             servers.push(Replacement::Database);

@@ -16,7 +16,7 @@ use crate::containers::compose::stack::Stack;
 use crate::env::EnvError;
 use crate::plan::Unit;
 use crate::proxy::incoming::Incoming;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 pub(super) struct Tunnel {
     pub incoming: Incoming,
@@ -48,15 +48,15 @@ impl Authority {
 }
 
 /// The URLs that the runner itself connects to.
-fn runner_urls(program: &mut ProgramSpec) -> Vec<&mut String> {
-    let mocks = program.http.iter_mut().filter_map(|endpoint| endpoint.forward.as_mut());
-    mocks.chain(&mut program.registry).collect()
+fn runner_urls(service: &mut ServiceSpec) -> Vec<&mut String> {
+    let mocks = service.http.iter_mut().filter_map(|endpoint| endpoint.forward.as_mut());
+    mocks.chain(&mut service.registry).collect()
 }
 
 pub(super) fn runner_hosts(unit: &Unit) -> Vec<String> {
     let mut hosts = Vec::new();
-    for program in unit.programs() {
-        for url in runner_urls(&mut program.clone()) {
+    for service in unit.services() {
+        for url in runner_urls(&mut service.clone()) {
             hosts.extend(Authority::of(url).map(|authority| authority.host));
         }
     }

@@ -65,7 +65,7 @@ pub(in crate::run) async fn redrive(
     let unit = &context.unit;
     let mut topics =
         BTreeSet::from_iter(unit.subscriptions().into_iter().map(|(_, one)| &one.topic));
-    topics.retain(|topic| unit.programs().any(|program| program.outputs.contains(topic)));
+    topics.retain(|topic| unit.services().any(|service| service.outputs.contains(topic)));
     let mut found = BTreeSet::new();
     for topic in topics {
         let select = |mut log: Vec<StoredMessage>| {

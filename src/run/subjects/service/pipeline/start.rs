@@ -78,8 +78,8 @@ pub(in crate::run) async fn wait_for_start_up(context: &UnitContext, stage: &[St
 fn is_server(context: &UnitContext, worker: &str) -> bool {
     let Some(compose) = compose::of(context) else { return false };
     let spec = &context.unit.workers[worker];
-    let program = spec.program.as_ref().filter(|_| spec.role == Role::Relay);
-    let Some(server) = program.and_then(|program| compose.service_of(program)) else {
+    let service = spec.program.as_ref().filter(|_| spec.role == Role::Relay);
+    let Some(server) = service.and_then(|service| compose.service_of(service)) else {
         return false;
     };
     let mut clients = compose.stack.services.iter().filter(|other| other.name != server.name);

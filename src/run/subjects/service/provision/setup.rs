@@ -84,7 +84,7 @@ pub(in crate::run) async fn run(context: &UnitContext, has_backlog: bool) -> Res
 
 /// Sends the set-up requests, once all services run, and waits for what they cause.
 pub(in crate::run) async fn send_requests(context: &UnitContext) {
-    let has_requests = context.unit.programs().any(|program| !program.setup_requests.is_empty());
+    let has_requests = context.unit.services().any(|service| !service.setup_requests.is_empty());
     let Some(check) = context.unit.state_check().filter(|_| has_requests) else { return };
     let feed = &context.progress().feed;
     feed.is_setting_up.store(true, Ordering::SeqCst);

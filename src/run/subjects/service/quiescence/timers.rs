@@ -13,11 +13,11 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::table_writes::judged_tables;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 /// The programs of the bursts that have waited for a timer in vain. Neither later bursts nor later
 /// rounds of `--watch` spend that time again.
-static WITHOUT_TIMER: Mutex<Vec<Vec<ProgramSpec>>> = Mutex::new(Vec::new());
+static WITHOUT_TIMER: Mutex<Vec<Vec<ServiceSpec>>> = Mutex::new(Vec::new());
 
 /// Whether the unit is a burst, or a serial run in which a timer may have fired unnoticed.
 pub(super) fn seeks_timer(context: &UnitContext) -> bool {
@@ -26,7 +26,7 @@ pub(super) fn seeks_timer(context: &UnitContext) -> bool {
 
 /// Nothing shows a timer before it has fired, so any service may have one.
 fn may_have_timer(context: &UnitContext) -> bool {
-    !WITHOUT_TIMER.lock().iter().any(|programs| context.unit.programs().eq(programs))
+    !WITHOUT_TIMER.lock().iter().any(|programs| context.unit.services().eq(programs))
 }
 
 /// Call it when an [`allowed_pause`] has ended without a write.
@@ -34,7 +34,7 @@ pub(super) fn note_no_write(context: &UnitContext) {
     // A pause in a serial run shows a timer, which other runs can still miss.
     let is_prompt = context.supervisor().status().footprint_pause <= SHORT_REACTION;
     if context.unit.is_burst() && is_prompt {
-        WITHOUT_TIMER.lock().push(context.unit.programs().cloned().collect());
+        WITHOUT_TIMER.lock().push(context.unit.services().cloned().collect());
     }
 }
 

@@ -21,7 +21,7 @@ use crate::run::context::UnitContext;
 use crate::run::feed::inputs::Inputs;
 use crate::run::subjects::service::compose;
 use crate::suite::model::Topology;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 use crate::wire::Frame;
 
 /// Pulsar may delete messages that no subscription retains.
@@ -82,7 +82,7 @@ pub(super) fn resource_of(broker: BrokerKind, topic: &str) -> &str {
 /// The topics and namespaces that the scenario removes itself.
 fn declared_resources(context: &UnitContext) -> BTreeSet<String> {
     let UnitContext { unit, names, .. } = context;
-    let settings = unit.programs().flat_map(ProgramSpec::topic_names);
+    let settings = unit.services().flat_map(ServiceSpec::topic_names);
     let topics = settings.map(|setting| resolve(unit, names, setting));
     let topics = topics.chain([names.source.clone(), names.dead_letter.clone()]);
     topics.map(|topic| resource_of(unit.broker, &topic).to_owned()).collect()

@@ -37,7 +37,7 @@ pub(in crate::run) fn uses_only_own_names(context: &UnitContext) -> bool {
     });
     // These get initial offsets, for the groups that the fault-free runs show.
     let mut further_topics =
-        context.unit.programs().flat_map(|program| program.topics.iter().skip(1));
+        context.unit.services().flat_map(|service| service.topics.iter().skip(1));
     reads_own
         && writes(context).iter().all(|write| is_covered(context, &write.topic))
         && !further_topics.any(|topic| purpose_of(topic) == Some(Purpose::Retries))
@@ -130,7 +130,7 @@ fn retry_subscriptions(context: &UnitContext, references: &[History]) -> Vec<(St
             let Some(group) = &read.group else { continue };
             let is_listed = |topics: &[String]| topics.iter().skip(1).any(|one| *one == read.topic);
             let is_retry_topic = purpose_of(&read.topic) == Some(Purpose::Retries)
-                && unit.programs().any(|program| is_listed(&program.topics));
+                && unit.services().any(|service| is_listed(&service.topics));
             let is_private = unit.has_fixed_names() || group.contains('{');
             if is_retry_topic && is_private && !used.share_groups.contains(group) {
                 subscriptions.push((resolve(unit, names, &read.topic), names.fill(unit, group)));

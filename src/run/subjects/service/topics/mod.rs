@@ -85,7 +85,7 @@ pub(super) fn is_discovery(unit: &Unit) -> bool {
 pub(super) fn seeks_input(context: &UnitContext) -> bool {
     is_discovery(&context.unit)
         && !context.unit.takes_requests()
-        && context.unit.programs().all(|program| program.topics.is_empty())
+        && context.unit.services().all(|service| service.topics.is_empty())
         && collect_at_source(context, Usage::reads)
             .iter()
             .all(|read| read.topic != context.names.source)
@@ -101,7 +101,7 @@ fn address_of(context: &UnitContext, topic: &str) -> UnitNames {
 }
 
 pub(in crate::run) fn attach(context: &Arc<UnitContext>, broker: &UnitConnections) {
-    if context.unit.state_check().is_some() && context.unit.programs().next().is_some() {
+    if context.unit.state_check().is_some() && context.unit.services().next().is_some() {
         broker.set_adapter(Arc::new(requests::UnitAdapter(Arc::downgrade(context))));
         external::confine(context);
     }

@@ -7,7 +7,7 @@ use crate::names::BrokerKind;
 use crate::names::unique_names::split_around;
 use crate::plan::Unit;
 use crate::run::context::UnitContext;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::ServiceSpec;
 
 const DEFAULT_NAMESPACE: &str = "public/default/";
 const NON_PERSISTENT: &str = "non-persistent://";
@@ -35,9 +35,9 @@ pub(in crate::run) fn find_setting<'a, I: IntoIterator<Item = &'a String>>(
     unit: &'a Unit,
     names: &'a UnitNames,
     topic: &str,
-    select: impl Fn(&'a ProgramSpec) -> I,
+    select: impl Fn(&'a ServiceSpec) -> I,
 ) -> Option<&'a String> {
-    let mut settings = unit.programs().flat_map(select);
+    let mut settings = unit.services().flat_map(select);
     settings.find(|setting| resolve(unit, names, setting) == topic)
 }
 
@@ -51,16 +51,16 @@ pub(in crate::run) fn is_dlq(context: &UnitContext, topic: &str) -> bool {
 pub(super) fn is_declared(context: &UnitContext, topic: &str) -> bool {
     topic == context.names.source
         || is_dlq(context, topic)
-        || find_setting(&context.unit, &context.names, topic, ProgramSpec::topic_names).is_some()
+        || find_setting(&context.unit, &context.names, topic, ServiceSpec::topic_names).is_some()
 }
 
 /// The spelling of a topic that is the same in every unit.
 pub(in crate::run) fn topic_setting(context: &UnitContext, topic: &str) -> String {
     let names = &context.names;
-    let source_setting = context.unit.programs().find_map(|program| program.topics.first());
+    let source_setting = context.unit.services().find_map(|service| service.topics.first());
     let declared = source_setting.filter(|_| topic == names.source);
     if let Some(setting) =
-        declared.or(find_setting(&context.unit, &context.names, topic, ProgramSpec::topic_names))
+        declared.or(find_setting(&context.unit, &context.names, topic, ServiceSpec::topic_names))
     {
         return setting.clone();
     }
@@ -82,7 +82,7 @@ pub(in crate::run) fn group_setting(context: &UnitContext, group: &str) -> Strin
     // unless another service of a pipeline decides what `{group}` is.
     let is_plain_word = unit.broker == BrokerKind::Pulsar
         && !unit.is_pipeline()
-        && unit.programs().all(|program| program.fixed_group().is_none());
+        && unit.services().all(|service| service.fixed_group().is_none());
     match split_around(&setting, names.given_group(unit, None)).filter(|_| is_plain_word) {
         Some((before, after)) => format!("{before}{{group}}{after}"),
         None => setting,

@@ -35,7 +35,7 @@ impl EffectSource for StoreTables<'_> {
         let unit = &self.0.unit;
         for server in servers_of(self.0) {
             // A probe states which part of its store counts.
-            let is_probed = unit.programs().any(|program| program.has_probe_of(server.name()));
+            let is_probed = unit.services().any(|service| service.has_probe_of(server.name()));
             let is_read = unit.state_check().is_some() && !is_probed;
             server.observer.is_recording.store(is_read, Ordering::SeqCst);
         }
@@ -112,7 +112,7 @@ impl StoreTables<'_> {
     /// Makes the unit inconclusive, unless the store has no effects or a probe may read them.
     fn accept_unreadable(&self, server: &ProxiedServer, error: &EnvError) -> Result<(), EnvError> {
         let context = self.0;
-        let may_be_probed = context.unit.programs().any(|program| program.has_probe_on_host());
+        let may_be_probed = context.unit.services().any(|service| service.has_probe_on_host());
         if may_be_probed || !server.observer.is_written() {
             return Ok(());
         }
