@@ -5,11 +5,13 @@ use std::time::Instant;
 use super::context::UnitContext;
 use super::subjects::service::api::sender;
 use super::subjects::service::quiescence;
+use super::supervisor_state::SupervisorState;
 use super::waiting::{self, has_exited};
 use super::{outbox, subjects};
 use crate::completion::limits::BACKGROUND_WORK;
 use crate::env::EnvError;
 use crate::names::{Role, TopicRole};
+use crate::plan::Unit;
 use crate::spec::admin::AdminAction;
 use crate::spec::{EventRef, FaultSpec};
 use crate::suite::model::{PhaseEndCondition, WorkerSpec, WorkloadSubset};
@@ -22,20 +24,20 @@ pub(super) async fn wait_for(context: &UnitContext, phase: &str, condition: &Pha
     let poll = || async {
         // This future is large, and without the box every caller would copy it on the stack.
         let outcome = Box::pin(evaluate(context, condition, started)).await;
-        both(outcome, is_ready_for_replay(context, phase))
+        both(outcome, is_ready_for_replay(&context.unit, context.supervisor(), phase))
     };
     let explain = |waited| subjects::of_role(context, Role::Consumer).explain_timeout(waited);
     waiting::record_wait(context, phase, condition, poll, explain).await;
 }
 
 /// A real replay comes long after the events, when a timer may have purged their ids.
-fn is_ready_for_replay(context: &UnitContext, phase: &str) -> PollOutcome<()> {
+fn is_ready_for_replay(unit: &Unit, supervisor: &SupervisorState, phase: &str) -> PollOutcome<()> {
     let is_next_rewind = |fault: &FaultSpec| match fault {
         FaultSpec::Admin(spec) => spec.action == AdminAction::Rewind && spec.after == phase,
         _ => false,
     };
     let must_wait =
-        context.unit.faults.iter().any(is_next_rewind) && quiescence::awaits_timer(context);
+        unit.faults.iter().any(is_next_rewind) && quiescence::awaits_timer(unit, supervisor);
     PollOutcome::when(!must_wait, || String::from("the service has not come to rest"))
 }
 

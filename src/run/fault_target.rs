@@ -58,7 +58,7 @@ impl UnitContext {
         destination: &str,
     ) -> Result<(Option<Position>, Option<bool>), EnvError> {
         let FailpointHit { process, event, .. } = handling;
-        if pipeline::is_fed_by_services(self, self.worker_name(process)) {
+        if pipeline::is_fed_by_services(&self.unit, self.worker_name(process)) {
             return Ok(subscriptions::find_message(self, process, event).await?.unzip());
         }
         let role = self.role(process);

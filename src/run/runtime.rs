@@ -73,7 +73,7 @@ impl Runtime for LiveRuntime<'_> {
     }
 
     fn record_tables(&self, mut tables: Vec<Table>) {
-        serial::add_owners(self.context, &mut tables);
+        serial::add_owners(self.context.supervisor(), &mut tables);
         api::attribution::add_to_rows(&self.context.unit, self.context.supervisor(), &mut tables);
         user_data::record_tables(self.context, tables, self.start_ms);
     }

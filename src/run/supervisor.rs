@@ -6,10 +6,12 @@ use std::time::Instant;
 
 use super::context::{UnitContext, abort};
 use super::subjects::service::{fast_start, jvm_options, launches};
+use super::supervisor_state::SupervisorState;
 use super::{log_lines, subjects};
 use crate::completion::decision::Decision;
 use crate::completion::limits::RESTART_BACKOFF;
 use crate::completion::rules::start_up;
+use crate::evidence::Recorder;
 use crate::evidence::event::{Event, Exit, Process};
 use crate::names::{Cause, Role};
 use crate::suite::model::PhaseEndCondition;
@@ -47,7 +49,7 @@ pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) 
         jvm_options::try_without(context, &process);
     }
     let decision = start_up::after_exit(exits, has_subscribed);
-    note_decision(context, &decision);
+    note_decision(context.supervisor(), &context.recorder, &decision);
     match decision {
         Decision::GiveUp(reason) => {
             let detail = format!(
@@ -78,12 +80,16 @@ fn restart(context: &Arc<UnitContext>, process: Process, exits: usize) {
 }
 
 /// Records a decision that ends a wait. During a long wait, the unit gives up its job slot.
-pub(super) fn note_decision(context: &UnitContext, decision: &Decision) {
+pub(super) fn note_decision(
+    supervisor: &SupervisorState,
+    recorder: &Recorder,
+    decision: &Decision,
+) {
     if let Some(record) = decision.to_record() {
-        context.recorder.record(Event::Decided(record));
+        recorder.record(Event::Decided(record));
     }
     if decision.is_long_wait() {
-        context.supervisor().note_long_wait();
+        supervisor.note_long_wait();
     }
 }
 

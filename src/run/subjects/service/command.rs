@@ -54,7 +54,7 @@ pub(super) async fn build(
         .map_err(|error| EnvError::new("cannot read the current directory", error))?;
     let folder = service.directory.as_ref().map_or(folder.clone(), |path| folder.join(path));
     let image = service.image.clone();
-    let network = network::of_process(context, service, process, &env);
+    let network = network::of_process(context.services(), service, process, &env);
     let built = ProcessSpec { command, folder, env, image, network };
     let built = compose::place(context, service, process, built).await?;
     launches::add(context.supervisor(), &context.tag, process, service, &built);
@@ -153,7 +153,7 @@ fn default_env(
     env.insert(String::from("SPT_NOENV"), String::from("1"));
     // They would override the defaults in the code of every service, and give all the same topic.
     let has_own_names = context.unit.has_several_compose_services()
-        && is_fed_by_services(context, context.worker_name(process))
+        && is_fed_by_services(&context.unit, context.worker_name(process))
         && service.group.is_none();
     env.retain(|name: &String, _| !has_own_names || !NAME_VARIABLES.contains(&name.as_str()));
     env

@@ -107,7 +107,7 @@ pub(super) fn report_unsubscribed(context: &UnitContext, waited: Duration) {
             "it reached the broker but fetched nothing, so it may hang or lack a topic"
         };
         let mut detail = format!("`{name}` never subscribed in {} s: {hint}", waited.as_secs());
-        if context.unit.has_several_compose_services() && !is_fed_by_services(context, name) {
+        if context.unit.has_several_compose_services() && !is_fed_by_services(&context.unit, name) {
             detail.push_str("; list first the service that gets the message, or use `--request`");
         }
         if is_silent {
@@ -152,7 +152,7 @@ fn missed_end(reference: &History) -> Option<&str> {
 /// Describes the topic or group that a service uses instead of the unit's, if any does.
 fn find_wrong_names(context: &UnitContext, unchanged_for: Duration) -> Option<String> {
     let consumers = context.services().workers_in_role(Role::Consumer);
-    let mut consumers = consumers.filter(|name| !is_fed_by_services(context, name));
+    let mut consumers = consumers.filter(|name| !is_fed_by_services(&context.unit, name));
     consumers.find_map(|name| describe_wrong_names(context, name, unchanged_for))
 }
 

@@ -24,7 +24,7 @@ pub(super) async fn restart_if_only_acks_remain(context: &UnitContext, group: &s
         return;
     }
     let decision = read_recovery(context, group).await.decide();
-    note_decision(context, &decision);
+    note_decision(context.supervisor(), &context.recorder, &decision);
     if matches!(decision, Decision::Restart(_))
         && context.progress().mark_triggered(RESTART_ID)
         && let Err(error) = restart_consumers(context).await

@@ -246,7 +246,7 @@ impl Subject for Service<'_> {
         }
         let events = context.planned_events(frame);
         if !events.is_empty() {
-            network::note_event(context);
+            network::note_event(context.supervisor());
         }
         if !events.is_empty() && topics::note_delivery(context.supervisor(), process) {
             rejection::note_first_delivery(context, process);
@@ -283,7 +283,10 @@ impl Subject for Service<'_> {
         let outcome = if context.unit.takes_requests() {
             PollOutcome::Done(())
         } else if context.supervisor().consumption.is_self_managed(destination) {
-            consumption::has_caught_up(context, quiescence::learned_settle_time(context, check))
+            consumption::has_caught_up(
+                context,
+                quiescence::learned_settle_time(context.supervisor(), check),
+            )
         } else {
             // The user of `try` knows the group, but not the suite's name for it.
             let label = topics::spelling::group_setting(context, group);

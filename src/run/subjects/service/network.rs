@@ -16,7 +16,7 @@ use crate::names::Role;
 use crate::names::address::Address;
 use crate::plan::Unit;
 use crate::process::network::{self, CannotClose, ClosedNetwork, Observer};
-use crate::run::context::UnitContext;
+use crate::run::subjects::service::observed::Services;
 use crate::run::supervisor_state::SupervisorState;
 use crate::suite::compose::containers_in;
 use crate::suite::program::ServiceSpec;
@@ -67,7 +67,7 @@ pub(crate) fn check_support(units: &[Unit]) -> Result<(), CannotClose> {
 
 /// `None` if the user has opened the network, or the process has its Compose project's own.
 pub(super) fn of_process(
-    context: &UnitContext,
+    services: Services<'_>,
     service: &ServiceSpec,
     process: &Process,
     env: &BTreeMap<String, String>,
@@ -83,9 +83,9 @@ pub(super) fn of_process(
         reach.extend(Endpoint::current().ok().and_then(|engine| engine.address()));
     }
     let observer = ProcessObserver {
-        state: Arc::clone(&context.supervisor().refusals.0),
+        state: Arc::clone(&services.state.refusals.0),
         process: process.clone(),
-        role: context.role(process),
+        role: services.worker_spec(process).map(|worker| worker.role),
         env: env.clone(),
         directory: service.directory.clone(),
     };
@@ -106,8 +106,8 @@ pub(super) fn note_ready(supervisor: &SupervisorState, process: &Process) {
 }
 
 /// Call it before an event can reach a process.
-pub(super) fn note_event(context: &UnitContext) {
-    state_of(context.supervisor()).have_events_begun = true;
+pub(super) fn note_event(supervisor: &SupervisorState) {
+    state_of(supervisor).have_events_begun = true;
 }
 
 /// Call it once the unit's processes have ended.

@@ -21,13 +21,14 @@ use crate::completion::rules::rest;
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::event::Event;
+use crate::plan::Unit;
 use crate::run::context::UnitContext;
 use crate::run::references;
 use crate::run::supervisor_state::SupervisorState;
 
 /// How long a service must be inactive before it counts as finished.
-pub(super) fn learned_settle_time(context: &UnitContext, spec: &StateSpec) -> Duration {
-    rest::settle_time(&context.supervisor().status(), spec.settle_time())
+pub(super) fn learned_settle_time(supervisor: &SupervisorState, spec: &StateSpec) -> Duration {
+    rest::settle_time(&supervisor.status(), spec.settle_time())
 }
 
 pub(super) fn inherit_pauses(supervisor: &SupervisorState, references: &[History]) {
@@ -40,21 +41,22 @@ pub(super) fn inherit_pauses(supervisor: &SupervisorState, references: &[History
 pub(super) fn is_idle(context: &UnitContext) -> bool {
     let Some(spec) = context.unit.state_check() else { return false };
     let status = context.supervisor().status();
-    rest::is_idle(&status, learned_settle_time(context, spec))
+    rest::is_idle(&status, learned_settle_time(context.supervisor(), spec))
         && !context.services().is_recovering()
 }
 
 /// Whether the service has shown delayed work, which may not have followed its last event yet.
-pub(in crate::run) fn awaits_timer(context: &UnitContext) -> bool {
-    let Some(spec) = context.unit.state_check() else { return false };
-    let status = context.supervisor().status();
+pub(in crate::run) fn awaits_timer(unit: &Unit, supervisor: &SupervisorState) -> bool {
+    let Some(spec) = unit.state_check() else { return false };
+    let status = supervisor.status();
     let has_timer = spec.settle_s.is_some() || status.footprint_pause > BRIEF_REST;
-    has_timer && status.idle.unstarved <= learned_settle_time(context, spec)
+    has_timer && status.idle.unstarved <= learned_settle_time(supervisor, spec)
 }
 
 /// A unit with a head start has not learned the service's pauses.
 fn is_plain(context: &UnitContext, spec: &StateSpec) -> bool {
-    plain::is_plain(context) && learned_settle_time(context, spec) == spec.settle_time()
+    plain::is_plain(context)
+        && learned_settle_time(context.supervisor(), spec) == spec.settle_time()
 }
 
 /// Waits until the service has finished. It may acknowledge a message long before that.

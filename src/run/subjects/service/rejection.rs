@@ -76,7 +76,7 @@ pub(super) async fn check(context: &UnitContext) {
     }
     state_of(context).since_check = Some(Stopwatch::start(context));
     let status = context.supervisor().status();
-    let settle_time = quiescence::learned_settle_time(context, check);
+    let settle_time = quiescence::learned_settle_time(context.supervisor(), check);
     let deadline = context.services().time_limit();
     let stage = Stage::of(&status, since_delivery.unstarved(context), settle_time, deadline);
     assess(context, check, stage).await;

@@ -18,6 +18,7 @@ use crate::completion::rules::rare_writes::{self, StepWrites};
 use crate::completion::rules::serial::{Next, Pacer, Step, Writes};
 use crate::effects;
 use crate::env::EnvError;
+use crate::evidence::Recorder;
 use crate::evidence::event::Event;
 use crate::evidence::event::footprint::{Footprint, TableFootprint};
 use crate::evidence::event::table::{Table, TableKind, events_in};
@@ -26,6 +27,7 @@ use crate::names::event_id::event_id;
 use crate::plan::{PairMember, UnitRole};
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;
+use crate::run::supervisor_state::SupervisorState;
 use crate::run::{feed, workload};
 use crate::wait::{self, PollOutcome};
 
@@ -33,8 +35,8 @@ use crate::wait::{self, PollOutcome};
 #[derive(Debug, Default)]
 pub(in crate::run) struct SerialRows(Mutex<Ownership>);
 
-fn ownership_of(context: &UnitContext) -> MutexGuard<'_, Ownership> {
-    context.supervisor().serial_rows.0.lock()
+fn ownership_of(supervisor: &SupervisorState) -> MutexGuard<'_, Ownership> {
+    supervisor.serial_rows.0.lock()
 }
 
 /// Whether the unit publishes one event at a time. That needs a streaming producer.
@@ -71,8 +73,8 @@ pub(in crate::run) fn prepare(context: &Arc<UnitContext>) {
 }
 
 /// Gives the final rows the events during which they were written.
-pub(in crate::run) fn add_owners(context: &UnitContext, tables: &mut [Table]) {
-    ownership_of(context).assign(tables);
+pub(in crate::run) fn add_owners(supervisor: &SupervisorState, tables: &mut [Table]) {
+    ownership_of(supervisor).assign(tables);
 }
 
 async fn publish_in_groups(context: &UnitContext) -> Result<(), EnvError> {
@@ -166,7 +168,7 @@ impl<'a> SerialRun<'a> {
         };
         if run.reads_rows {
             let snapshot = run.snapshot().await?;
-            ownership_of(context).advance(snapshot, None);
+            ownership_of(context.supervisor()).advance(snapshot, None);
         }
         Ok(run)
     }
@@ -227,7 +229,7 @@ impl<'a> SerialRun<'a> {
         if next == Next::PublishAll && step.writes.is_empty() {
             return Ok(next);
         }
-        let statements = finish_statements(context, &step);
+        let statements = finish_statements(context.supervisor(), &context.recorder, &step);
         self.pacer.learn(&step.writes, longest_pause);
         let event = event_id(ordinal);
         let needs_rows = self.reads_rows || step.writes.is_empty();
@@ -330,7 +332,7 @@ impl<'a> SerialRun<'a> {
     ) -> Vec<TableFootprint> {
         let mut row_counts = Vec::new();
         if self.reads_rows {
-            row_counts = ownership_of(self.context).advance(snapshot, event);
+            row_counts = ownership_of(self.context.supervisor()).advance(snapshot, event);
         }
         let describe = |table: &Table| {
             let label = table.label();
@@ -350,13 +352,10 @@ fn release(context: &UnitContext, ordinal: u32) {
 }
 
 /// A statement that comes well after the event's last write is a poll.
-fn finish_statements(context: &UnitContext, step: &Step) -> Footprint {
+fn finish_statements(supervisor: &SupervisorState, recorder: &Recorder, step: &Step) -> Footprint {
     let idle =
         if step.writes.is_empty() { Duration::ZERO } else { step.quiet.saturating_sub(BRIEF_REST) };
-    context
-        .supervisor()
-        .statement_log
-        .finish(context.recorder.now_us().saturating_sub(wait::micros(idle)))
+    supervisor.statement_log.finish(recorder.now_us().saturating_sub(wait::micros(idle)))
 }
 
 fn count_delivered(context: &UnitContext) -> usize {

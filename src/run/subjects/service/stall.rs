@@ -73,7 +73,7 @@ pub(super) fn note_delivery_cap(context: &UnitContext) {
     if context.unit.chaos().is_none()
         && let Some(reason) = stall::redelivery_loop(&status)
     {
-        note_decision(context, &Decision::Stalled(reason));
+        note_decision(context.supervisor(), &context.recorder, &Decision::Stalled(reason));
     }
 }
 
@@ -89,7 +89,7 @@ fn halt_if_stalled(context: &UnitContext, destination: Option<&str>) {
         context.deadline.note_progress();
     }
     let decision = stall::decide(&services.state.status(), &situation);
-    note_decision(context, &decision);
+    note_decision(context.supervisor(), &context.recorder, &decision);
     if let Decision::Stalled(reason) = decision {
         services.progress.halt(format!("the service {reason}"));
     }

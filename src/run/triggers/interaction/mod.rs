@@ -136,7 +136,7 @@ fn ends_start_up(context: &UnitContext, request: &Request<'_>) -> bool {
         && !request.interaction.is_with_store();
     let only_sends = matches!(context.role(request.process), Some(Role::Relay | Role::Producer));
     // The messages of another service need not have an id either.
-    let is_fed = pipeline::is_fed_by_services(context, &request.interaction.worker)
+    let is_fed = pipeline::is_fed_by_services(&context.unit, &request.interaction.worker)
         && context.progress().is_ready(request.process)
         && pipeline::has_work_begun(context);
     !request.events.is_empty() || is_output && only_sends || is_fed

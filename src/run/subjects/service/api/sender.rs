@@ -188,7 +188,7 @@ async fn attempt(
         ids.begin_request(ordinal, route.line.path());
     }
 
-    network::note_event(context);
+    network::note_event(context.supervisor());
     let sent_us = context.recorder.now_us();
     let outcome = connection::send(context, request, stream).await;
     let response = outcome.as_ref().ok().and_then(Option::as_ref);

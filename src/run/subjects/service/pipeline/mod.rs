@@ -7,11 +7,11 @@ pub(in crate::run) mod subscriptions;
 
 use super::topics;
 use crate::names::Role;
+use crate::plan::Unit;
 use crate::run::context::UnitContext;
 
 /// Whether the topics that this worker reads are those of other services.
-pub(in crate::run) fn is_fed_by_services(context: &UnitContext, worker: &str) -> bool {
-    let unit = &context.unit;
+pub(in crate::run) fn is_fed_by_services(unit: &Unit, worker: &str) -> bool {
     unit.workers.get(worker).is_some_and(|spec| match spec.role {
         Role::Consumer => spec.is_downstream() || unit.takes_requests(),
         Role::Relay => unit.is_pipeline(),

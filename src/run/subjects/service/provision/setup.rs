@@ -202,7 +202,7 @@ async fn wait_until_handled(
     expected_writes: Option<u64>,
     quiet_time_with_backlog: fn(&UnitContext) -> Option<Duration>,
 ) -> Result<u64, Unhandled> {
-    let settle_time = quiescence::learned_settle_time(context, check);
+    let settle_time = quiescence::learned_settle_time(context.supervisor(), check);
     let mut last_seen = None;
     let mut quiet_since = Stopwatch::start(context);
     loop {

@@ -20,7 +20,7 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::decision::{Finish, GiveUp, Work};
 use crate::names::Cause;
-use crate::plan::UnitRole;
+use crate::plan::{Unit, UnitRole};
 use crate::run::activity::{self, Stopwatch};
 use crate::run::context::{UnitContext, abort};
 use crate::run::subjects::service::api::{attribution, sender};
@@ -71,7 +71,7 @@ impl QuietPeriod {
         let pause = self.since.span(context);
         let ended = std::mem::replace(self, Self::from_now(context, writes));
         self.earlier_pauses = ended.earlier_pauses;
-        if timers::seeks_timer(context)
+        if timers::seeks_timer(&context.unit, context.supervisor())
             && let Some(resumption) = Resumption::after(pause, &context.supervisor().status())
         {
             self.earlier_pauses.push(resumption);
@@ -113,8 +113,8 @@ fn has_duplicates(context: &UnitContext) -> bool {
         || context.progress().feed.has_sent_duplicates()
 }
 
-fn longest_outage(context: &UnitContext) -> Option<Duration> {
-    let faults = context.unit.faults.iter().filter_map(FaultSpec::as_interaction);
+fn longest_outage(unit: &Unit) -> Option<Duration> {
+    let faults = unit.faults.iter().filter_map(FaultSpec::as_interaction);
     let lasting =
         faults.filter(|fault| !fault.action.ends_process() && !fault.action.completes_request());
     lasting.filter_map(|fault| fault.lasts?.to_millis(None)).max().map(Duration::from_millis)
@@ -167,7 +167,7 @@ impl<'a> Finishing<'a> {
             references,
             control_writes: references
                 .first()
-                .and_then(|run| writes_of_control(context, spec, run)),
+                .and_then(|run| writes_of_control(&context.unit, spec, run)),
             quiet: Mutex::new(so_far),
         }
     }
@@ -223,9 +223,9 @@ impl<'a> Finishing<'a> {
                     if has_pending_work {
                         self.record_polling();
                     } else if pause.is_some() {
-                        timers::note_no_write(context);
+                        timers::note_no_write(&context.unit, context.supervisor());
                     }
-                    note_decision(context, &decision);
+                    note_decision(context.supervisor(), &context.recorder, &decision);
                     return Ok(());
                 }
             }
@@ -234,7 +234,7 @@ impl<'a> Finishing<'a> {
             if has_resumed && Instant::now() > context.deadline.at() {
                 let reason = GiveUp::StillWriting;
                 let detail = format!("the service {reason} at the deadline");
-                note_decision(context, &Decision::GiveUp(reason));
+                note_decision(context.supervisor(), &context.recorder, &Decision::GiveUp(reason));
                 return Err(EnvError::new("settle", detail));
             }
             has_resumed = true;
@@ -251,7 +251,7 @@ impl<'a> Finishing<'a> {
         let quiet = self.quiet();
         Rest {
             quiet: quiet.since.span(context),
-            settle_time: learned_settle_time(context, self.spec),
+            settle_time: learned_settle_time(context.supervisor(), self.spec),
             may_be_brief: self.spec.settle_s.is_none() && !has_duplicates(context),
             is_serial_run: context.unit.is_serial() || context.unit.is_overlap(),
             has_expected_state: quiet.has_expected_state == Some(true),
@@ -270,7 +270,7 @@ impl<'a> Finishing<'a> {
         let detail = format!(
             "at the deadline, the service {reason}; raise the time limit or lower `--jobs`"
         );
-        note_decision(self.context, &Decision::GiveUp(reason));
+        note_decision(self.context.supervisor(), &self.context.recorder, &Decision::GiveUp(reason));
         abort(self.context, Cause::Deadline, "settle", detail.clone());
         EnvError::new("settle", detail)
     }
@@ -307,7 +307,11 @@ impl<'a> Finishing<'a> {
         };
         match self.rest().at_deadline(&context.supervisor().status()) {
             GiveUp::StillWriting => {
-                note_decision(context, &Decision::GiveUp(GiveUp::StillWriting));
+                note_decision(
+                    context.supervisor(),
+                    &context.recorder,
+                    &Decision::GiveUp(GiveUp::StillWriting),
+                );
                 Err(EnvError::new("settle", timeout))
             }
             reason => Err(self.give_up(reason)),
@@ -438,7 +442,7 @@ impl<'a> Finishing<'a> {
         Circumstances {
             has_polled: self.quiet().has_polled(context),
             is_self_managed: context.services().has_self_managed(),
-            longest_outage: longest_outage(context),
+            longest_outage: longest_outage(&context.unit),
         }
     }
 
@@ -471,7 +475,7 @@ impl<'a> Finishing<'a> {
             Ok(writes) if writes != quiet.writes => PollOutcome::Done(PauseEnd::Write),
             _ if context.progress().halt_reason().is_some() => PollOutcome::Done(PauseEnd::Halt),
             _ if matches!(decision, Decision::Wait(_)) => {
-                note_decision(context, &decision);
+                note_decision(context.supervisor(), &context.recorder, &decision);
                 PollOutcome::NotYet(String::from("no write"))
             }
             _ => PollOutcome::Done(PauseEnd::Decided(decision)),

@@ -14,6 +14,7 @@ use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::{Table, TableKind};
+use crate::plan::Unit;
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::api::attribution;
 use crate::run::subjects::service::table_writes::judged_tables;
@@ -39,7 +40,7 @@ pub(super) async fn current_writes(
 
 /// The writes of a negative control that has finished, if its fault-free run implies them.
 pub(super) fn writes_of_control(
-    context: &UnitContext,
+    unit: &Unit,
     spec: &StateSpec,
     reference: &History,
 ) -> Option<Writes> {
@@ -47,7 +48,7 @@ pub(super) fn writes_of_control(
     if spec.withheld.is_none() || has_set_up {
         return None;
     }
-    let events = context.unit.workload.events.into();
+    let events = unit.workload.events.into();
     let mut writes = Writes::new();
     for table in recorded_tables(reference).filter(|table| table.writes > 0 && spec.judges(table)) {
         let count = without_one_event(table.writes, events);

@@ -11,8 +11,10 @@ use crate::completion::rules::rest::Resumption;
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::event::Event;
+use crate::plan::Unit;
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::table_writes::judged_tables;
+use crate::run::supervisor_state::SupervisorState;
 use crate::suite::program::ServiceSpec;
 
 /// The programs of the bursts that have waited for a timer in vain. Neither later bursts nor later
@@ -20,8 +22,8 @@ use crate::suite::program::ServiceSpec;
 static WITHOUT_TIMER: Mutex<Vec<Vec<ServiceSpec>>> = Mutex::new(Vec::new());
 
 /// Whether the unit is a burst, or a serial run in which a timer may have fired unnoticed.
-pub(super) fn seeks_timer(context: &UnitContext) -> bool {
-    context.unit.is_burst() || context.supervisor().status().since_rare_write.is_some()
+pub(super) fn seeks_timer(unit: &Unit, supervisor: &SupervisorState) -> bool {
+    unit.is_burst() || supervisor.status().since_rare_write.is_some()
 }
 
 /// Nothing shows a timer before it has fired, so any service may have one.
@@ -30,11 +32,11 @@ fn may_have_timer(context: &UnitContext) -> bool {
 }
 
 /// Call it when an [`allowed_pause`] has ended without a write.
-pub(super) fn note_no_write(context: &UnitContext) {
+pub(super) fn note_no_write(unit: &Unit, supervisor: &SupervisorState) {
     // A pause in a serial run shows a timer, which other runs can still miss.
-    let is_prompt = context.supervisor().status().footprint_pause <= SHORT_REACTION;
-    if context.unit.is_burst() && is_prompt {
-        WITHOUT_TIMER.lock().push(context.unit.services().cloned().collect());
+    let is_prompt = supervisor.status().footprint_pause <= SHORT_REACTION;
+    if unit.is_burst() && is_prompt {
+        WITHOUT_TIMER.lock().push(unit.services().cloned().collect());
     }
 }
 
@@ -45,7 +47,7 @@ pub(super) async fn allowed_pause(
     has_expected_state: bool,
 ) -> Result<Option<Pause>, EnvError> {
     if context.unit.is_serial() {
-        return Ok(seeks_timer(context).then(Pause::for_unknown_timer));
+        return Ok(seeks_timer(&context.unit, context.supervisor()).then(Pause::for_unknown_timer));
     }
     let spec = context.unit.state_check().filter(|_| context.unit.is_burst());
     let (Some(spec), [first, second]) = (spec, references) else { return Ok(None) };

@@ -158,7 +158,7 @@ pub(super) fn collect_at_source<T>(
     context: &UnitContext,
     select: impl Fn(&Usage) -> Vec<T>,
 ) -> Vec<T> {
-    collect_among(context, |worker| !is_fed_by_services(context, worker), select)
+    collect_among(context, |worker| !is_fed_by_services(&context.unit, worker), select)
 }
 
 pub(super) fn reads_of(context: &UnitContext, worker: &str) -> Vec<ReadTopic> {

@@ -47,7 +47,7 @@ impl RequestAdapter for UnitAdapter {
         }
         let is_consumer = process.and_then(|process| context.role(process)) == Some(Role::Consumer);
         let is_fed = process
-            .is_some_and(|process| is_fed_by_services(&context, context.worker_name(process)));
+            .is_some_and(|process| is_fed_by_services(&context.unit, context.worker_name(process)));
         let may_be_input = if is_fed {
             is_discovery(&context.unit)
         } else {
@@ -77,7 +77,7 @@ fn observe(context: &UnitContext, process: &Process, meaning: &Meaning) {
         |topic: &str| plain(context.unit.broker, topic).filter(|name| context.may_use(name));
     let now = Stopwatch::start(context);
     let has_begun = has_work_begun(context);
-    let is_fed = is_fed_by_services(context, context.worker_name(process));
+    let is_fed = is_fed_by_services(&context.unit, context.worker_name(process));
     let state = &mut *state_of(context.supervisor());
     let is_at_work = match context.role(process) {
         Some(Role::Consumer) if !is_fed => state.receivers.contains(process),
