@@ -155,7 +155,7 @@ impl<'a> Runner<'a> {
         let mut record = record::start(&run_lock, self.command.clone(), options.known);
         let verdicts = self.live_verdicts(out, &record);
         let (notices, progress_task) = progress::start(options.progress, plan, verdicts.clone());
-        programs::note_programs(plan, &notices);
+        programs::note_services(plan, &notices);
         let mut cancel = self.cancellation();
         let engine = connect_and_clean_up(&notices, &mut cancel).await;
         if let Some(path) = &options.lock {

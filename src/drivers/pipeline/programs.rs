@@ -70,7 +70,7 @@ fn check_with_inputs(program: &ServiceSpec) -> Result<(), ProgramError> {
 
 /// Says which files of each schema are applied, and which are skipped, and what becomes of each
 /// Compose service.
-pub(super) fn note_programs(plan: &Plan, notices: &ProgressSender) {
+pub(super) fn note_services(plan: &Plan, notices: &ProgressSender) {
     // `check_plan` reports the Compose files and schemas that cannot be read.
     let stacks = compose::stacks_of(&plan.units).unwrap_or_default();
     let descriptions: BTreeSet<Vec<String>> = stacks.iter().map(compose::describe).collect();

@@ -53,7 +53,7 @@ const DISRUPTIONS: &[Action] = &[
 ];
 
 pub(super) fn draw(swarm: Swarm, random: &mut Random) -> Vec<Step> {
-    let mut program = Program {
+    let mut builder = ScriptBuilder {
         swarm,
         random,
         steps: Vec::new(),
@@ -64,24 +64,24 @@ pub(super) fn draw(swarm: Swarm, random: &mut Random) -> Vec<Step> {
         waited_ms: 0,
         faulty_ms: 0,
     };
-    program.open_first_consumers();
-    match program.swarm.world.pattern {
-        Pattern::Plain | Pattern::Rounds => program.rounds(),
-        Pattern::Stream => program.stream(),
-        Pattern::Crowd => program.crowd(),
-        Pattern::Cycles => program.cycles(),
-        Pattern::Transactions => program.transactions(),
+    builder.open_first_consumers();
+    match builder.swarm.world.pattern {
+        Pattern::Plain | Pattern::Rounds => builder.rounds(),
+        Pattern::Stream => builder.stream(),
+        Pattern::Crowd => builder.crowd(),
+        Pattern::Cycles => builder.cycles(),
+        Pattern::Transactions => builder.transactions(),
     }
-    program.exhaust_deliveries();
-    program.add_server_faults();
-    if program.swarm.world.enabled.contains(&Action::Disrupt) {
-        program.add_request_faults();
+    builder.exhaust_deliveries();
+    builder.add_server_faults();
+    if builder.swarm.world.enabled.contains(&Action::Disrupt) {
+        builder.add_request_faults();
     }
-    if program.steps.iter().any(|step| step.action.is_fault()) {
-        program.check_recovery();
+    if builder.steps.iter().any(|step| step.action.is_fault()) {
+        builder.check_recovery();
     }
-    limit_failing_retries(&mut program.steps);
-    program.steps
+    limit_failing_retries(&mut builder.steps);
+    builder.steps
 }
 
 /// A client backs off from a terminated retry topic, so many retries would take minutes.
@@ -105,7 +105,7 @@ fn is_disruptive(action: Action) -> bool {
 
 /// The steps so far, with an estimate of their effect. A wrong estimate costs only a timeout or a
 /// step that does nothing.
-struct Program<'a> {
+struct ScriptBuilder<'a> {
     swarm: Swarm,
     random: &'a mut Random,
     steps: Vec<Step>,
@@ -120,7 +120,7 @@ struct Program<'a> {
     faulty_ms: u32,
 }
 
-impl Program<'_> {
+impl ScriptBuilder<'_> {
     fn open_first_consumers(&mut self) {
         let world = &self.swarm.world;
         let starts_alone = matches!(world.pattern, Pattern::Plain | Pattern::Crowd);

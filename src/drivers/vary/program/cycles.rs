@@ -1,6 +1,6 @@
 //! Draws scripts that open and close clients repeatedly, while sends, ACKs or timers are pending.
 
-use super::{Program, RELEASES};
+use super::{RELEASES, ScriptBuilder};
 use crate::drivers::vary::swarm::Owner;
 use crate::spec::script::{Action, Step};
 use crate::suite::vary::Mode;
@@ -10,7 +10,7 @@ const CYCLES_MS: u32 = 4000;
 const REOPEN_MS: u32 = 200;
 const LONGEST_TIMER_MS: u32 = 1500;
 
-impl Program<'_> {
+impl ScriptBuilder<'_> {
     pub(super) fn cycles(&mut self) {
         let (closes_producers, closes_consumers) =
             self.random.one_of([(true, false), (false, true), (true, true)]);

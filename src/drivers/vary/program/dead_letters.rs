@@ -1,13 +1,13 @@
 //! Takes messages all the way to the DLQ. Other steps seldom release a message that often.
 
-use super::Program;
+use super::ScriptBuilder;
 use crate::drivers::vary::swarm::{MAX_WAIT_MS, Owner};
 use crate::spec::script::Action;
 use crate::suite::vary::Mode;
 
 const FAILURES: &[Action] = &[Action::Nack, Action::NackId, Action::Retry];
 
-impl Program<'_> {
+impl ScriptBuilder<'_> {
     pub(super) fn exhaust_deliveries(&mut self) {
         let Some(limit) = self.swarm.max_deliveries else { return };
         let Some(failure) = self.maybe(70, FAILURES) else { return };

@@ -1,6 +1,6 @@
 //! Draws scripts in which members join and leave: under a lasting backlog, or in a large group.
 
-use super::{DISRUPTIONS, MAX_STREAM_EVENTS, Program, RELEASES};
+use super::{DISRUPTIONS, MAX_STREAM_EVENTS, RELEASES, ScriptBuilder};
 use crate::drivers::vary::swarm::Owner;
 use crate::names::BrokerKind;
 use crate::spec::script::{Action, Step};
@@ -17,7 +17,7 @@ const SLOW_POLL_MS: u32 = 200;
 const CHANGES: &[Action] =
     &[Action::OpenConsumer, Action::OpenConsumer, Action::CloseConsumer, Action::Subscribe];
 
-impl Program<'_> {
+impl ScriptBuilder<'_> {
     pub(super) fn stream(&mut self) {
         let lags = self.random.chance(50);
         let events = self.stream_events(lags);

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Program;
+use super::ScriptBuilder;
 use crate::drivers::vary::case::consumers_after;
 use crate::drivers::vary::swarm::{MAX_WAIT_MS, Owner};
 use crate::drivers::vary::world::Pattern;
@@ -80,7 +80,7 @@ fn weight_of_handling(handling: Handling, request: &RequestKind) -> u32 {
     }
 }
 
-impl Program<'_> {
+impl ScriptBuilder<'_> {
     pub(super) fn add_request_faults(&mut self) {
         let sites = sites_by_call(&self.steps);
         let pattern = self.swarm.world.pattern;

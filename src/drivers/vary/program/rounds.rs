@@ -1,7 +1,7 @@
 //! Draws rounds that send, receive, settle parts of what is held in different ways, and receive
 //! again.
 
-use super::{ACKNOWLEDGMENTS, DISRUPTIONS, Program, RELEASES};
+use super::{ACKNOWLEDGMENTS, DISRUPTIONS, RELEASES, ScriptBuilder};
 use crate::drivers::vary::swarm::Owner;
 use crate::spec::script::{Action, Step};
 use crate::suite::vary::LimitUnit;
@@ -25,7 +25,7 @@ const INTERJECTIONS: &[Action] = &[
     Action::Wait,
 ];
 
-impl Program<'_> {
+impl ScriptBuilder<'_> {
     pub(super) fn rounds(&mut self) {
         let rounds: u32 = self.random.one_of([1, 2, 2, 3, 3, 3]);
         for round in 1..=rounds {

@@ -1,10 +1,10 @@
 //! Adds the steps that change brokers and topics to a finished script.
 
-use super::Program;
+use super::ScriptBuilder;
 use crate::spec::script::{Action, Step};
 use crate::suite::vary::Mode;
 
-impl Program<'_> {
+impl ScriptBuilder<'_> {
     pub(super) fn add_server_faults(&mut self) {
         let first_send = self.steps.iter().position(|step| step.action == Action::Send);
         let mut earliest = first_send.map_or(0, |index| index + 1);

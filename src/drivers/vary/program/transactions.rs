@@ -1,11 +1,11 @@
 //! Draws scripts of consecutive transactions. Each has several requests, so that a late or repeated
 //! request of one can take effect in the middle of the next.
 
-use super::Program;
+use super::ScriptBuilder;
 use crate::drivers::vary::swarm::Owner;
 use crate::spec::script::{Action, Step};
 
-impl Program<'_> {
+impl ScriptBuilder<'_> {
     pub(super) fn transactions(&mut self) {
         let percent_aborted = self.random.one_of([15, 40, 60]);
         let transforms = self.maybe(70, &[Action::SendOffsets]).is_some();

@@ -32,8 +32,8 @@ impl Page<'_> {
                     }
                     @for risk in risks {
                         article.card.risk[!risk.is_denied] {
-                            @let mark = if risk.is_denied { failed.clone() } else { risk_badge() };
-                            (heading(&mark, &risk.headline, risk.also_in.len()))
+                            @let badge = if risk.is_denied { failed.clone() } else { risk_badge() };
+                            (heading(&badge, &risk.headline, risk.also_in.len()))
                             dl { (self.fields(&risk.section(Detail::Full), prose)) }
                         }
                     }
