@@ -22,7 +22,7 @@ use crate::plan::Cell;
 pub(crate) struct CellNotes {
     /// Set if an event failed under a chaos schedule.
     pub(crate) nearest_fault: Option<NearestFault>,
-    /// Those of the subject, and then those of its negative controls.
+    /// The caveats of the subject, and then those of its negative controls.
     pub(crate) caveats: Vec<Caveat>,
     /// With their answers, the checks of the subject would pass.
     pub(crate) questions: BTreeSet<Question>,

@@ -105,7 +105,7 @@ impl RowChange {
         }
     }
 
-    /// Those of them that are concealed.
+    /// The shown values that are concealed.
     pub(super) fn shown_digests(&self) -> impl Iterator<Item = &str> {
         self.shown_values().into_iter().flat_map(|value| digests_in(value))
     }

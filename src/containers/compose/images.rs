@@ -26,7 +26,8 @@ pub(crate) type Images = BTreeMap<String, Image>;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Image {
-    /// It stays valid if another run builds the same name, because this run has its own tag.
+    /// The image's id. It stays valid if another run builds the same name, because this run has its
+    /// own tag.
     pub id: String,
     /// Its `HEALTHCHECK`, or the default.
     pub(super) health_check: HealthConfig,
@@ -108,7 +109,7 @@ async fn if_foreign<'a>(engine: &DockerEngine, platform: Option<&'a str>) -> Opt
     is_foreign(engine, platform).await.then_some(platform)
 }
 
-/// Also fails if the engine cannot execute the result.
+/// Builds an image for a platform, and fails if the engine cannot execute the result.
 async fn build_for(
     engine: &DockerEngine,
     build: &Build,

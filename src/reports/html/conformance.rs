@@ -51,7 +51,7 @@ impl ConformancePage<'_> {
         document(&format!("conformance of {product}"), STYLE, "", &body)
     }
 
-    /// Those of its conformance profile, or else of its levels.
+    /// The results of the report's conformance profile, or else of its levels.
     fn results(&self) -> Vec<(String, String)> {
         let Conformance { levels, run, profile_results, .. } = self.file;
         if profile_results.is_empty() {
