@@ -78,7 +78,8 @@ fn draw(
     let height = HEADER_HEIGHT + ROW_HEIGHT * entries.len() + 8;
     html! {
         div.scroll tabindex="0" role="group" aria-label=(name) {
-            svg class={ "timeline lanes" (timeline.participants.len()) } width=(width) height=(height)
+            svg class={ "timeline lanes" (timeline.participants.len()) }
+                width=(width) height=(height)
                 viewBox={ "0 0 " (width) " " (height) } {
                 g aria-hidden="true" {
                     @for (column, participant) in timeline.participants.iter().enumerate() {

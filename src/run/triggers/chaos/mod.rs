@@ -199,7 +199,7 @@ pub(in crate::run) async fn during(
 
 /// Starts the steps that have no frame, and lets the producer advance. It runs until cancelled.
 async fn drive(context: &Arc<UnitContext>, spec: &ChaosSpec) {
-    let unit = &context.unit;
+    let UnitContext { unit, names, .. } = context.as_ref();
     let progress = context.progress();
     let chaos = &progress.chaos;
     let events = unit.workload.events;
@@ -252,8 +252,7 @@ async fn drive(context: &Arc<UnitContext>, spec: &ChaosSpec) {
             // A restart would hide a consumer that hangs on an event that it has received.
             let is_idle = last_change.elapsed() > CONSUMER_IDLE_TIME
                 && has_caught_up
-                && counters.effects
-                    >= total_required_effects(&context.unit, &context.names, counters.confirmed);
+                && counters.effects >= total_required_effects(unit, names, counters.confirmed);
             if !has_resent && lacks_events && unit.state_check().is_some() {
                 has_resent = true;
                 chaos.close();
