@@ -47,6 +47,7 @@ pub use crate::saved::{read_evidence, read_plan};
 pub use crate::spec::admin::{AdminAction, AdminSpec};
 pub use crate::spec::barrier::BarrierSpec;
 pub use crate::spec::cut::{Bandwidth, CutSpec, CutTrigger, NetworkFault, ServerRole};
+pub use crate::spec::duration::DurationSpec;
 pub use crate::spec::frame::{
     AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec, FrameTrigger,
 };
@@ -57,24 +58,25 @@ pub use crate::spec::stall::{StallEnd, StallSpec};
 pub use crate::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome, UpgradeSide};
 pub use crate::spec::withhold::{WithheldResource, WithholdSpec};
 pub use crate::spec::{EventRef, FailpointTrigger, FaultSpec};
-pub use crate::suite::control_spec::Defect;
-pub use crate::suite::descriptions::CLAUSES as CLAUSE_DESCRIPTIONS;
-pub use crate::suite::deviations::{DeviationFrequency, DeviationsFile};
-pub use crate::suite::duration::DurationSpec;
-pub use crate::suite::effective_scenario::EffectiveScenario;
-pub use crate::suite::handler::{CRASH_EXIT_CODE, FATAL_EXIT_CODE};
-pub use crate::suite::manifest::{MissingCapability, WorkerManifest, load as load_manifest};
-pub use crate::suite::model::{
+pub use crate::suite::definition::control_spec::Defect;
+pub use crate::suite::definition::deviations::{DeviationFrequency, DeviationsFile};
+pub use crate::suite::definition::effective_scenario::EffectiveScenario;
+pub use crate::suite::definition::handler::{CRASH_EXIT_CODE, FATAL_EXIT_CODE};
+pub use crate::suite::definition::manifest::{
+    MissingCapability, WorkerManifest, load as load_manifest,
+};
+pub use crate::suite::definition::model::{
     DeadLetterTopology, Destination, Limits, PhaseEndCondition, ResourcePresence, Scenario,
     SubscriptionType, SuiteFile, Topology, Workload,
 };
-pub use crate::suite::options::WORKER_OPTIONS;
-pub use crate::suite::pins::{PinsFile, ProfileFile};
-pub use crate::suite::problem::suggest;
-pub use crate::suite::rule::{Rule, Severity};
-pub use crate::suite::schema::{FileKind, expanded_schema, schema, schema_of};
-pub use crate::suite::vocabulary::{CAPABILITIES, CLAUSES, is_id, patterns};
-pub use crate::suite::workload::{RepeatPayload, RepeatPublish};
+pub use crate::suite::definition::options::WORKER_OPTIONS;
+pub use crate::suite::definition::pins::{PinsFile, ProfileFile};
+pub use crate::suite::definition::vocabulary::{CAPABILITIES, CLAUSES, is_id, patterns};
+pub use crate::suite::definition::workload::{RepeatPayload, RepeatPublish};
+pub use crate::suite::loading::problem::suggest;
+pub use crate::suite::reference::descriptions::CLAUSES as CLAUSE_DESCRIPTIONS;
+pub use crate::suite::reference::schema::{FileKind, expanded_schema, schema, schema_of};
+pub use crate::suite::validation::rule::{Rule, Severity};
 pub use crate::suite::{scenario_id, validate};
 pub use crate::verdict::client_behaviour::ClientBehaviour;
 pub use crate::verdict::crash_map::Harm;

@@ -12,9 +12,9 @@ use self::timeline::Timeline;
 use crate::checks::Finding;
 use crate::names::{BrokerKind, Cause, EvidenceSource, Level, Outcome, ServerKind};
 use crate::plan::{ClientPin, ExcludedCells};
-use crate::suite::control_spec::Defect;
-use crate::suite::deviations::DeviationFrequency;
-use crate::suite::manifest::MissingCapability;
+use crate::suite::definition::control_spec::Defect;
+use crate::suite::definition::deviations::DeviationFrequency;
+use crate::suite::definition::manifest::MissingCapability;
 
 pub(crate) mod against;
 mod cell;

@@ -18,7 +18,9 @@ mod user_file;
 
 /// The paths under which `export` finds these modules in the library.
 mod suite {
-    pub(crate) use crate::{id_location, template};
+    pub(crate) mod definition {
+        pub(crate) use crate::{id_location, template};
+    }
 }
 
 use std::process::ExitCode;

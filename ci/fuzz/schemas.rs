@@ -12,17 +12,19 @@ mod user_file;
 
 /// The paths under which `codec` finds these in the library. `suites.rs` fuzzes the YAML parser.
 mod suite {
-    pub(crate) mod problem {
-        pub(crate) use ackproof::internals::suggest;
-    }
+    pub(crate) mod loading {
+        pub(crate) mod problem {
+            pub(crate) use ackproof::internals::suggest;
+        }
 
-    pub(crate) mod parse {
-        pub(crate) type DocumentError = serde_json::Error;
+        pub(crate) mod parse {
+            pub(crate) type DocumentError = serde_json::Error;
 
-        pub(crate) fn parse_document_with_line(
-            text: &str,
-        ) -> Result<serde_json::Value, DocumentError> {
-            serde_json::from_str(text)
+            pub(crate) fn parse_document_with_line(
+                text: &str,
+            ) -> Result<serde_json::Value, DocumentError> {
+                serde_json::from_str(text)
+            }
         }
     }
 }

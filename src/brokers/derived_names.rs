@@ -8,7 +8,7 @@ use super::UnitNames;
 use crate::names::Role;
 use crate::names::unique_names::UniqueNames;
 use crate::plan::Unit;
-use crate::suite::program::fill_placeholders;
+use crate::suite::definition::program::fill_placeholders;
 
 const GROUP: &str = "{group}";
 

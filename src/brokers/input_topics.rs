@@ -12,7 +12,7 @@ use crate::evidence::event::{LogEntry, TopicCounts};
 use crate::names::{BrokerKind, LogCoordinates, Position, TopicRole};
 use crate::spec::admin::AdminAction;
 use crate::spec::withhold::WithheldResource;
-use crate::suite::model::Topology;
+use crate::suite::definition::model::Topology;
 
 /// A cursor names no topic, so the Kafka partitions of the second topic are numbered from here, and
 /// those of the third from twice this. Pulsar's ledger ids are unique across topics.

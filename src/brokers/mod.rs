@@ -33,7 +33,7 @@ use crate::evidence::event::{LogEntry, TopicCounts};
 use crate::names::{BrokerKind, EvidenceSource, TopicRole};
 use crate::spec::admin::AdminAction;
 use crate::spec::withhold::WithheldResource;
-use crate::suite::model::Topology;
+use crate::suite::definition::model::Topology;
 
 /// The names of one unit's topics, groups and subscriptions on the broker.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -13,7 +13,7 @@ use crate::evidence::event::{LogEntry, TopicCounts};
 use crate::names::{BrokerKind, TopicRole};
 use crate::spec::admin::AdminAction;
 use crate::spec::withhold::WithheldResource;
-use crate::suite::model::Topology;
+use crate::suite::definition::model::Topology;
 
 /// The timeout that [`Broker`] documents.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(10);

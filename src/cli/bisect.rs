@@ -10,7 +10,7 @@ use super::{exit, output, run_reports};
 use crate::drivers::Error;
 use crate::drivers::bisect::{self, BisectRequest};
 use crate::evidence::secrets::redact;
-use crate::suite::notation;
+use crate::suite::loading::notation;
 
 #[derive(Debug, Args)]
 pub(super) struct BisectArguments {

@@ -9,7 +9,7 @@ use super::list::{Format, format_table};
 use crate::drivers::planning::worker_dirs;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
-use crate::suite::manifest::WorkerManifest;
+use crate::suite::definition::manifest::WorkerManifest;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct ClientList {

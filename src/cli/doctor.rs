@@ -21,8 +21,8 @@ use crate::env::EnvError;
 use crate::env::checkout::cache_folder;
 use crate::env::run_lock::state_folder;
 use crate::env::settings::ServerSettings;
-use crate::suite::manifest;
-use crate::suite::parse::parse_document;
+use crate::suite::definition::manifest;
+use crate::suite::loading::parse::parse_document;
 use crate::workers::build::probe_toolchain;
 use crate::workers::cache;
 

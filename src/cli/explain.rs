@@ -18,13 +18,14 @@ use super::keyword_schemas::{Glossary, ProtocolKeywords, ReportKeywords};
 use crate::drivers::planning::{self, worker_dirs};
 use crate::drivers::service::glossary;
 use crate::env::checkout::embedded;
-use crate::suite::keywords::{
+use crate::suite::loading::problem;
+use crate::suite::loading::source::{SourceFile, YamlStep};
+use crate::suite::reference::keywords::{
     Keyword, KeywordIndex, Presence, SchemaPath, UNIMPLEMENTED, ValueInfo, file_keywords,
 };
-use crate::suite::rule::Rule;
-use crate::suite::schema::{FileKind, schema_of};
-use crate::suite::source::{SourceFile, YamlStep};
-use crate::suite::{self, LoadedFiles, Problem, problem};
+use crate::suite::reference::schema::{FileKind, schema_of};
+use crate::suite::validation::rule::Rule;
+use crate::suite::{self, LoadedFiles, Problem};
 
 /// Sample files by kind, for keywords that the user's suites do not use.
 fn built_in_examples() -> [(&'static str, &'static str); 7] {

@@ -11,7 +11,7 @@ use super::schema;
 use crate::drivers::planning::worker_dirs::{WORKERS_DIR, built_in_names};
 use crate::env::checkout::embedded;
 use crate::suite::Problem;
-use crate::suite::schema::FileKind;
+use crate::suite::reference::schema::FileKind;
 use crate::verdict::command::shell_quote;
 
 #[derive(Debug, Args)]

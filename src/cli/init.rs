@@ -21,9 +21,9 @@ use crate::drivers::draft::Drafter;
 use crate::env::checkout::embedded;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
-use crate::suite::problem::ProblemDetails;
-use crate::suite::rule::Rule;
-use crate::suite::schema::FileKind;
+use crate::suite::loading::problem::ProblemDetails;
+use crate::suite::reference::schema::FileKind;
+use crate::suite::validation::rule::Rule;
 use crate::verdict::command::shell_quote;
 
 const SUITE: &str = include_str!("../../fixtures/embedded/init/killed-before-ack.yaml");

@@ -16,8 +16,9 @@ use crate::drivers::planning::defaults::Suites;
 use crate::drivers::planning::worker_dirs::WORKERS_DIR;
 use crate::names::{BrokerKind, Level};
 use crate::plan;
-use crate::suite::vocabulary::CLAUSES;
-use crate::suite::{LoadedFiles, Problem, descriptions, scenario_id};
+use crate::suite::definition::vocabulary::CLAUSES;
+use crate::suite::reference::descriptions;
+use crate::suite::{LoadedFiles, Problem, scenario_id};
 
 /// Options of `ackproof list`.
 #[derive(Debug, Args)]

@@ -7,7 +7,7 @@ use crate::drivers::messages::error::MessageError;
 use crate::drivers::planning::cluster::ClusterRefusal;
 use crate::drivers::service::UpgradeError;
 use crate::names::BrokerKind;
-use crate::suite::request::RequestError;
+use crate::suite::definition::request::RequestError;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum OptionError {

@@ -21,7 +21,7 @@ use crate::plan::Request;
 use crate::process::spawner::Spawner;
 use crate::reports::write_atomically;
 use crate::suite;
-use crate::suite::manifest::WorkerManifest;
+use crate::suite::definition::manifest::WorkerManifest;
 use crate::workers::build;
 use crate::workers::probe::{ProbeResult, ProtocolProbe, run_probe};
 

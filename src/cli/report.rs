@@ -22,7 +22,7 @@ use crate::reports::html::conformance::{CONFORMANCE_PAGE, ConformancePage};
 use crate::reports::{checksum, write_atomically};
 use crate::saved::EvidenceError;
 use crate::saved::parts::{SavedRun, fingerprints};
-use crate::suite::parse::{DocumentError, SerializeError, parse_document, to_yaml};
+use crate::suite::loading::parse::{DocumentError, SerializeError, parse_document, to_yaml};
 use crate::user_file::{self, FileKind, ReadError};
 use crate::verdict::RunReport;
 

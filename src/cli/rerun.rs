@@ -19,9 +19,9 @@ use crate::saved::EvidenceError;
 use crate::saved::combine::MergeError;
 use crate::saved::parts::SavedRun;
 use crate::suite::Problem;
-use crate::suite::manifest::WorkerManifest;
-use crate::suite::problem::ProblemDetails;
-use crate::suite::rule::Rule;
+use crate::suite::definition::manifest::WorkerManifest;
+use crate::suite::loading::problem::ProblemDetails;
+use crate::suite::validation::rule::Rule;
 use crate::user_file::real_path;
 use crate::verdict::command::{shell_line, shell_quote, without_selection_options};
 

@@ -4,7 +4,7 @@ use clap::ValueEnum;
 use clap::builder::PossibleValue;
 
 use super::{command, service_file};
-use crate::suite::schema::{self, FileKind};
+use crate::suite::reference::schema::{self, FileKind};
 
 /// The command-line values of [`FileKind`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

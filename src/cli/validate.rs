@@ -14,9 +14,9 @@ use crate::drivers::planning::{defaults, load, server_config};
 use crate::names::ServerKind;
 use crate::plan;
 use crate::reports::ci_log::Syntax;
-use crate::suite::problem::ProblemDetails;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
+use crate::suite::loading::problem::ProblemDetails;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
 use crate::suite::{self, LoadedFiles, Problem};
 
 /// Options of `ackproof validate`.
@@ -149,7 +149,7 @@ pub fn validate<P: AsRef<Path>>(paths: &[P]) -> Validation {
 
 /// Validates suites and the service files, which the suite loader does not read.
 fn validate_with_service_files(mut paths: Vec<PathBuf>, workers: Option<&Path>) -> Validation {
-    let service_files = suite::service_file::find(&paths);
+    let service_files = suite::loading::service_file::find(&paths);
     paths.retain(|path| !service_files.contains(path));
     let mut validation = validate_with_manifests(&paths, workers);
     for file in &service_files {

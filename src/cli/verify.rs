@@ -19,7 +19,7 @@ use crate::reports::{JSON_FILE, early_end_reason};
 use crate::saved::limit::SizeLimit;
 use crate::saved::parts::SavedRun;
 use crate::saved::{EvidenceError, parse_versioned};
-use crate::suite::parse::{SerializeError, to_yaml};
+use crate::suite::loading::parse::{SerializeError, to_yaml};
 use crate::verdict::{REPORT_VERSION, REVISION};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");

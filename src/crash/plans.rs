@@ -8,7 +8,7 @@ use crate::names::identity::{CellId, Suffix};
 use crate::plan::{Cell, CrashPoint, FrameSide, Plan, Unit, UnitRole};
 use crate::spec::FaultSpec;
 use crate::spec::frame::{AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec};
-use crate::suite::manifest::MissingCapability;
+use crate::suite::definition::manifest::MissingCapability;
 
 /// The fault to inject at each crash point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

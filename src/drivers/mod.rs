@@ -21,7 +21,7 @@ pub(crate) mod vary;
 pub(crate) mod watch;
 
 use crate::checks::format_count;
-use crate::suite::problem::{Problem, ProblemDetails};
+use crate::suite::loading::problem::{Problem, ProblemDetails};
 
 /// Why a driver has no result. `cli` chooses the exit code.
 #[derive(Debug)]

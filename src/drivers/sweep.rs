@@ -12,7 +12,7 @@ use super::{Error, planning, render_problems};
 use crate::crash::{self, SweepMode, SweepTarget};
 use crate::evidence::event::Event;
 use crate::plan::{self, Plan, Request};
-use crate::suite::effective_scenario::EffectiveScenario;
+use crate::suite::definition::effective_scenario::EffectiveScenario;
 use crate::suite::{LoadedFiles, Problem};
 
 pub(crate) struct Sweep {

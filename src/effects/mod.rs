@@ -16,8 +16,8 @@ use crate::checks::state::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::event::table::{Purpose, Table, TableKind};
 use crate::plan::Unit;
-use crate::suite::model::WorkerSpec;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::model::WorkerSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 /// One store of effects, for one unit.
 #[async_trait]

@@ -18,7 +18,7 @@ use crate::evidence::event::STORE_COMMAND_PLACE;
 use crate::evidence::event::table::{Row, Table, TableKind};
 use crate::evidence::secrets::digest;
 use crate::plan::Unit;
-use crate::suite::compose::containers_in;
+use crate::suite::definition::compose::containers_in;
 use crate::wait;
 
 /// Where the errors of these commands say that they happened.

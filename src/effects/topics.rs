@@ -13,7 +13,7 @@ use crate::evidence::event::TopicCounts;
 use crate::evidence::event::table::{Row, Table, TableKind, topic_label};
 use crate::names::{BrokerKind, Role, TopicRole};
 use crate::plan::Unit;
-use crate::suite::model::Topology;
+use crate::suite::definition::model::Topology;
 
 pub(crate) struct Topics<'a> {
     pub unit: &'a Unit,

@@ -23,7 +23,7 @@ use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::restart::ShutdownMode;
 use crate::spec::swap::{ServerUpgradePath, UpgradeOutcome};
 use crate::spec::{EventRef, FailpointTrigger};
-use crate::suite::model::Topology;
+use crate::suite::definition::model::Topology;
 use crate::wait::Deadline;
 
 /// The number of effects of an event, and whether the broker shows its ACK.

@@ -17,7 +17,7 @@ use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::restart::ShutdownMode;
 use crate::spec::swap::ServerUpgradePath;
 use crate::spec::terminate::SIGTERM;
-use crate::suite::model::Topology;
+use crate::suite::definition::model::Topology;
 use crate::wait::Deadline;
 
 /// A running unit, as its faults see it.

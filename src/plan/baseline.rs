@@ -10,8 +10,8 @@ use crate::checks::effects::EffectsSpec;
 use crate::checks::{Bound, CheckSpec};
 use crate::names::{EventSet, Role};
 use crate::spec::swap::UpgradeSide;
-use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::model::{
+use crate::suite::definition::effective_scenario::EffectiveScenario;
+use crate::suite::definition::model::{
     Destination, Limits, Phase, PhaseEndCondition, SubscriptionType, Topology, WorkerSpec, Workload,
 };
 

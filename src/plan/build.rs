@@ -18,16 +18,17 @@ use super::{
 use crate::evidence::hashing::sha256_of;
 use crate::names::identity::{Suffix, TRY_PROPERTY, UnitId};
 use crate::names::{BrokerKind, Role};
-use crate::suite::control_spec::ControlSpec;
-use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::manifest::MissingCapability;
-use crate::suite::model::{Scenario, Topology};
-use crate::suite::problem::Problem;
-use crate::suite::repeat::RepeatSpec;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::vocabulary::{OPTIONAL_CAPABILITIES, capability_applies_to};
-use crate::suite::{LoadedFiles, unsupported};
+use crate::suite::LoadedFiles;
+use crate::suite::definition::control_spec::ControlSpec;
+use crate::suite::definition::effective_scenario::EffectiveScenario;
+use crate::suite::definition::manifest::MissingCapability;
+use crate::suite::definition::model::{Scenario, Topology};
+use crate::suite::definition::repeat::RepeatSpec;
+use crate::suite::definition::vocabulary::{OPTIONAL_CAPABILITIES, capability_applies_to};
+use crate::suite::loading::problem::Problem;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::unsupported;
 
 /// Keeps the client options that have no effect: the caller removes them and warns about them.
 pub(super) fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan, Vec<Problem>> {

@@ -16,12 +16,13 @@ use crate::names::identity::{CellId, Suffix, Trial};
 use crate::names::{BrokerKind, Role, ServerKind, serialized_name};
 use crate::spec::FaultSpec;
 use crate::spec::script::Action;
-use crate::suite::control_spec::ControlSpec;
-use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::model::{Scenario, SuiteFile};
-use crate::suite::problem::Problem;
-use crate::suite::source::{SourceFile, YamlPath};
-use crate::suite::{LoadedFiles, scenario_id, server_pin};
+use crate::suite::definition::control_spec::ControlSpec;
+use crate::suite::definition::effective_scenario::EffectiveScenario;
+use crate::suite::definition::model::{Scenario, SuiteFile};
+use crate::suite::definition::server_pin;
+use crate::suite::loading::problem::Problem;
+use crate::suite::loading::source::{SourceFile, YamlPath};
+use crate::suite::{LoadedFiles, scenario_id};
 
 /// A scenario with its location and the data that all of its cells share.
 pub(super) struct LoadedScenario<'a> {

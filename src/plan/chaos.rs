@@ -11,10 +11,10 @@ use crate::names::identity::{Suffix, UnitId};
 use crate::spec::FaultSpec;
 use crate::spec::chaos::{ChaosSpec, Environment, Step, StepFrame, StepKind};
 use crate::spec::cut::ServerRole;
-use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::model::{WorkerSpec, Workload};
-use crate::suite::program::ServiceSpec;
-use crate::suite::vocabulary::PATTERN_WITHOUT_DATABASE;
+use crate::suite::definition::effective_scenario::EffectiveScenario;
+use crate::suite::definition::model::{WorkerSpec, Workload};
+use crate::suite::definition::program::ServiceSpec;
+use crate::suite::definition::vocabulary::PATTERN_WITHOUT_DATABASE;
 
 const CONTROL_EVENTS: u32 = 20;
 /// Up to this size, a `state` control is cheaper than a small one with two references of its own.

@@ -7,7 +7,7 @@ use super::candidates::Candidate;
 use super::conformance::restarts;
 use super::request::{Exclusions, Request};
 use super::{deviation, optional_capabilities};
-use crate::suite::vocabulary::OPTIONAL_CAPABILITIES;
+use crate::suite::definition::vocabulary::OPTIONAL_CAPABILITIES;
 
 /// The Rust worker starts fastest and needs no toolchain. The Java clients have the most features.
 const PREFERRED_LANGUAGES: [&str; 2] = ["rust", "java"];

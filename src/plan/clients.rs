@@ -8,12 +8,12 @@ use super::unit::UnitTarget;
 use super::{ClientPin, OtherClient};
 use crate::names::{BrokerKind, Role};
 use crate::suite::LoadedFiles;
-use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::manifest::{ClientManifest, MissingCapability, WorkerManifest};
-use crate::suite::pins::ClientUpgradePath;
-use crate::suite::problem::{Problem, ProblemDetails, suggest};
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
+use crate::suite::definition::effective_scenario::EffectiveScenario;
+use crate::suite::definition::manifest::{ClientManifest, MissingCapability, WorkerManifest};
+use crate::suite::definition::pins::ClientUpgradePath;
+use crate::suite::loading::problem::{Problem, ProblemDetails, suggest};
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
 
 /// A client library in one version, with the worker that provides it.
 #[derive(Clone, Copy)]

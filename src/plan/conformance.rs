@@ -8,9 +8,9 @@ use super::candidates::{LoadedScenario, uses_old_client};
 use super::fingerprint::ScenarioKey;
 use super::server_features::SHARE_GROUP_DLQ;
 use crate::names::{BrokerKind, Level, Role, ServerKind};
-use crate::suite::model::Scenario;
-use crate::suite::unsupported::first_unsupported_feature;
-use crate::suite::vocabulary::OPTIONAL_PATTERNS;
+use crate::suite::definition::model::Scenario;
+use crate::suite::definition::vocabulary::OPTIONAL_PATTERNS;
+use crate::suite::validation::unsupported::first_unsupported_feature;
 
 /// Clauses that need both the broker and the client to behave correctly. The clauses in neither
 /// list describe an application's design, or a limitation that no implementation has to share.

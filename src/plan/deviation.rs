@@ -8,13 +8,14 @@ use super::unit::UnitTarget;
 use super::{Expectation, KnownIssue};
 use crate::checks::{CHECKS, CheckSpec, PinSubject};
 use crate::names::ServerKind;
-use crate::suite::deviations::{DeviationSpec, ScenarioDeviationSpec};
-use crate::suite::model::Scenario;
-use crate::suite::pins::Globs;
-use crate::suite::problem::{Problem, ProblemDetails};
-use crate::suite::rule::Rule;
-use crate::suite::version_range::{RangeCoverage, VersionRange};
-use crate::suite::{LoadedFiles, server_pin};
+use crate::suite::LoadedFiles;
+use crate::suite::definition::deviations::{DeviationSpec, ScenarioDeviationSpec};
+use crate::suite::definition::model::Scenario;
+use crate::suite::definition::pins::Globs;
+use crate::suite::definition::server_pin;
+use crate::suite::definition::version_range::{RangeCoverage, VersionRange};
+use crate::suite::loading::problem::{Problem, ProblemDetails};
+use crate::suite::validation::rule::Rule;
 
 /// The entries of all deviations files, each with the globs that select its scenarios.
 pub(super) fn file_deviations(loaded: &LoadedFiles) -> Vec<(Globs, &DeviationSpec)> {

@@ -7,9 +7,10 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use super::*;
-use crate::suite::model::Scenario;
-use crate::suite::problem::Problem;
-use crate::suite::{LoadedFiles, load, manifest};
+use crate::suite::definition::manifest;
+use crate::suite::definition::model::Scenario;
+use crate::suite::loading::problem::Problem;
+use crate::suite::{LoadedFiles, load};
 
 const VALID: &str = "fixtures/suites/valid";
 const SCENARIO: &str = "example/by-version";

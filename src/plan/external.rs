@@ -16,7 +16,7 @@ use crate::spec::FaultSpec;
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::restart::Takedown;
 use crate::spec::script::Script;
-use crate::suite::manifest::MissingCapability;
+use crate::suite::definition::manifest::MissingCapability;
 
 /// `ServerRun::source` of an existing cluster.
 pub(crate) const EXTERNAL_SOURCE: &str = "external";

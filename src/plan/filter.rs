@@ -11,8 +11,8 @@ use globset::GlobMatcher;
 use parse::parse;
 
 use super::{Cell, Plan};
-use crate::suite::problem::{Problem, ProblemDetails, suggest};
-use crate::suite::rule::Rule;
+use crate::suite::loading::problem::{Problem, ProblemDetails, suggest};
+use crate::suite::validation::rule::Rule;
 
 /// Takes the place of a file name in problems.
 const FLAG: &str = "--filter";

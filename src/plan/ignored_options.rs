@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Plan, Unit};
 use crate::names::Role;
-use crate::suite::ignored_options::is_ignored;
-use crate::suite::manifest::WorkerManifest;
+use crate::suite::definition::ignored_options::is_ignored;
+use crate::suite::definition::manifest::WorkerManifest;
 
 /// Returns a warning for each option and library.
 pub(crate) fn remove(plan: &mut Plan, manifests: &[&WorkerManifest]) -> BTreeSet<String> {

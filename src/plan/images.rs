@@ -7,12 +7,12 @@ use super::unit::UnitTarget;
 use super::{Plan, Request, ServerKey};
 use crate::names::{BrokerKind, ServerKind};
 use crate::suite::LoadedFiles;
-use crate::suite::manifest::MissingCapability;
-use crate::suite::model::Topology;
-use crate::suite::pins::ServerImage;
-use crate::suite::problem::{Problem, ProblemDetails};
-use crate::suite::rule::Rule;
-use crate::suite::server_pin::{self, IMAGE_HELP};
+use crate::suite::definition::manifest::MissingCapability;
+use crate::suite::definition::model::Topology;
+use crate::suite::definition::pins::ServerImage;
+use crate::suite::definition::server_pin::{self, IMAGE_HELP};
+use crate::suite::loading::problem::{Problem, ProblemDetails};
+use crate::suite::validation::rule::Rule;
 
 /// Visits the command and the environment variables of each image in a plan.
 pub(crate) fn visit_image_commands(

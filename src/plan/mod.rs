@@ -4,7 +4,7 @@
 
 pub(crate) mod attempts;
 pub(crate) mod baseline;
-mod build;
+pub(crate) mod build;
 mod candidates;
 mod chaos;
 mod client_choice;
@@ -62,15 +62,15 @@ use crate::names::{BrokerKind, EventSet, Level, ServerKind};
 use crate::spec::FaultSpec;
 use crate::spec::script::Action;
 use crate::spec::swap::UpgradeSide;
-use crate::suite::control_spec::Defect;
-use crate::suite::deviations::DeviationFrequency;
-use crate::suite::handler::{CRASH_EXIT_CODE, FATAL_EXIT_CODE};
-use crate::suite::manifest::MissingCapability;
-use crate::suite::model::{Limits, Phase, Topology, WorkerSpec, Workload};
-use crate::suite::problem::fail_on_errors;
-use crate::suite::program::ServiceSpec;
-use crate::suite::version_range::VersionRange;
-pub use crate::suite::waits::ComputedWait;
+use crate::suite::definition::control_spec::Defect;
+use crate::suite::definition::deviations::DeviationFrequency;
+use crate::suite::definition::handler::{CRASH_EXIT_CODE, FATAL_EXIT_CODE};
+use crate::suite::definition::manifest::MissingCapability;
+use crate::suite::definition::model::{Limits, Phase, Topology, WorkerSpec, Workload};
+use crate::suite::definition::program::ServiceSpec;
+use crate::suite::definition::version_range::VersionRange;
+pub use crate::suite::definition::waits::ComputedWait;
+use crate::suite::loading::problem::fail_on_errors;
 use crate::suite::{LoadedFiles, Problem, validate};
 
 /// Logical name of the redriver's subscription or group on the dead letter topic.

@@ -138,10 +138,10 @@ mod tests {
     use crate::plan::fingerprint::{PassCriteria, unit_hashes};
     use crate::plan::unit::{UnitTarget, build_unit};
     use crate::plan::{ClientPin, UnitRole};
-    use crate::suite::client_libraries::ClientLibraries;
-    use crate::suite::control_spec::ControlSpec;
-    use crate::suite::effective_scenario::EffectiveScenario;
-    use crate::suite::vocabulary::CONTRACT_VERSION;
+    use crate::suite::definition::client_libraries::ClientLibraries;
+    use crate::suite::definition::control_spec::ControlSpec;
+    use crate::suite::definition::effective_scenario::EffectiveScenario;
+    use crate::suite::definition::vocabulary::CONTRACT_VERSION;
     use crate::verdict::REVISION;
 
     /// The sets up to this revision are released, so the test does not rewrite them.
@@ -234,15 +234,17 @@ mod tests {
         let mut loaded = crate::suite::load(&["suites"]);
         for worker in ["go", "java", "node", "python", "rust"] {
             let path = format!("fixtures/workers/{worker}/worker.yaml");
-            loaded
-                .libraries
-                .add_manifest(&crate::suite::manifest::load(path.as_ref()).expect("a worker"));
+            loaded.libraries.add_manifest(
+                &crate::suite::definition::manifest::load(path.as_ref()).expect("a worker"),
+            );
         }
         assert!(loaded.problems.is_empty(), "{:?}", loaded.problems);
         let mut all_lines = Vec::new();
         for scenario in &loaded_scenarios(&loaded) {
             // No client can be required to pass a scenario that ackproof cannot run.
-            if crate::suite::unsupported::first_unsupported_feature(scenario.spec, None).is_some() {
+            if crate::suite::validation::unsupported::first_unsupported_feature(scenario.spec, None)
+                .is_some()
+            {
                 continue;
             }
             for broker in &scenario.spec.brokers {

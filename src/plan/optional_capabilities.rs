@@ -5,9 +5,9 @@ use super::request::Request;
 use super::unit::UnitTarget;
 use crate::checks::CheckSpec;
 use crate::spec::{FaultSpec, script};
-use crate::suite::manifest::{ClientManifest, MissingCapability};
-use crate::suite::model::Scenario;
-use crate::suite::vocabulary::{OPTIONAL_CAPABILITIES, capability_applies_to};
+use crate::suite::definition::manifest::{ClientManifest, MissingCapability};
+use crate::suite::definition::model::Scenario;
+use crate::suite::definition::vocabulary::{OPTIONAL_CAPABILITIES, capability_applies_to};
 
 /// The optional capabilities that are looked up in the consumer's client. All others are looked up
 /// in the producer's client, if the unit has a separate one.

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use super::Unit;
-use crate::suite::model::{Topology, WorkerSpec};
-use crate::suite::pipeline::{Subscription, with_own_topics};
-use crate::suite::program::{ServiceSpec, fill_placeholders};
+use crate::suite::definition::model::{Topology, WorkerSpec};
+use crate::suite::definition::pipeline::{Subscription, with_own_topics};
+use crate::suite::definition::program::{ServiceSpec, fill_placeholders};
 
 impl Unit {
     pub(crate) fn is_pipeline(&self) -> bool {

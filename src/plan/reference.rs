@@ -23,9 +23,9 @@ use crate::names::identity::{ReferenceKind, Suffix, TRY_PROPERTY, UnitId};
 use crate::spec::FaultSpec;
 use crate::spec::admin::AdminAction;
 use crate::spec::frame::FrameSelector;
-use crate::suite::handler::EventSelector;
-use crate::suite::model::{Phase, PhaseEndCondition, ResourcePresence, WorkerSpec};
-use crate::suite::workload::PublishAttribute;
+use crate::suite::definition::handler::EventSelector;
+use crate::suite::definition::model::{Phase, PhaseEndCondition, ResourcePresence, WorkerSpec};
+use crate::suite::definition::workload::PublishAttribute;
 
 /// The history of a workload with at least this many events is compressed.
 const COMPRESS_FROM_EVENTS: u32 = 10_000;

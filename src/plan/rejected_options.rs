@@ -3,11 +3,11 @@
 
 use super::unit::UnitTarget;
 use crate::names::{BrokerKind, Role};
-use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::ignored_options::is_ignored;
-use crate::suite::manifest::ClientManifest;
-use crate::suite::options;
-use crate::suite::problem::ProblemDetails;
+use crate::suite::definition::effective_scenario::EffectiveScenario;
+use crate::suite::definition::ignored_options::is_ignored;
+use crate::suite::definition::manifest::ClientManifest;
+use crate::suite::definition::options;
+use crate::suite::loading::problem::ProblemDetails;
 
 /// A script has no `client_options`.
 const SCRIPT_FIX: &str = "change the script, or select another client with --workers";

@@ -9,11 +9,11 @@ use super::conformance::ConformanceProfile;
 use super::shard::Shard;
 use super::{Plan, clients};
 use crate::names::{BrokerKind, Level, ServerKind};
-use crate::suite::manifest::WorkerManifest;
-use crate::suite::pins::{Globs, ProfileFile, compile_glob, is_pin};
-use crate::suite::problem::{Problem, ProblemDetails, suggest};
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
+use crate::suite::definition::manifest::WorkerManifest;
+use crate::suite::definition::pins::{Globs, ProfileFile, compile_glob, is_pin};
+use crate::suite::loading::problem::{Problem, ProblemDetails, suggest};
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
 use crate::suite::{LoadedFiles, ParsedFile, scenario_id};
 
 const SERVERS: [ServerKind; 3] = [ServerKind::Kafka, ServerKind::Pulsar, ServerKind::Postgres];

@@ -12,13 +12,13 @@ use super::{Cell, LeaseKind, ServerKey, Unit, baseline};
 use crate::checks::{PinSubject, promises};
 use crate::names::{BrokerKind, EventSet, ServerKind, serialized_name};
 use crate::spec::script::{Action, Script, Step};
-use crate::suite::control_spec::{ControlOverrides, ControlSpec, Defect};
-use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::manifest::{ClientManifest, MissingCapability};
-use crate::suite::model::{
+use crate::suite::definition::control_spec::{ControlOverrides, ControlSpec, Defect};
+use crate::suite::definition::effective_scenario::EffectiveScenario;
+use crate::suite::definition::manifest::{ClientManifest, MissingCapability};
+use crate::suite::definition::model::{
     DeadLetterMode, Limits, Scenario, SubscriptionType, Topology, WorkerSpec, Workload,
 };
-use crate::suite::source::YamlPath;
+use crate::suite::loading::source::YamlPath;
 
 const PROTOCOL_DOC: &str = "docs/call-protocol.md";
 

@@ -12,10 +12,10 @@ use super::{Cell, ExcludedCells, client_choice};
 use crate::names::BrokerKind;
 use crate::spec::swap::ServerUpgradePath;
 use crate::suite::LoadedFiles;
-use crate::suite::manifest::ClientManifest;
-use crate::suite::pins::ClientUpgradePath;
-use crate::suite::problem::{Problem, ProblemDetails};
-use crate::suite::rule::Rule;
+use crate::suite::definition::manifest::ClientManifest;
+use crate::suite::definition::pins::ClientUpgradePath;
+use crate::suite::loading::problem::{Problem, ProblemDetails};
+use crate::suite::validation::rule::Rule;
 
 /// The parsed and validated options of a request.
 pub(super) struct Selection {

@@ -2,11 +2,11 @@
 
 use super::unit::UnitTarget;
 use crate::names::{BrokerKind, ServerKind};
-use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::manifest::MissingCapability;
-use crate::suite::server_pin;
-use crate::suite::share_group::{DELIVERY_LIMIT, DLQ_TOPIC};
-use crate::suite::version_range::{RangeCoverage, VersionRange};
+use crate::suite::definition::effective_scenario::EffectiveScenario;
+use crate::suite::definition::manifest::MissingCapability;
+use crate::suite::definition::server_pin;
+use crate::suite::definition::share_group::{DELIVERY_LIMIT, DLQ_TOPIC};
+use crate::suite::definition::version_range::{RangeCoverage, VersionRange};
 
 struct Feature {
     name: &'static str,

@@ -9,8 +9,8 @@ use serde_json::json;
 use super::server_config::ServerConfig;
 use crate::erased;
 use crate::names::ServerKind;
-use crate::suite::model::{is_one, one};
-use crate::suite::pins::ServerImage;
+use crate::suite::definition::model::{is_one, one};
+use crate::suite::definition::pins::ServerImage;
 
 /// The entry of a saved key's `settings` that has the path of the cluster file.
 pub(super) const CLUSTER_FILE_ENTRY: &str = "ackproof:cluster";

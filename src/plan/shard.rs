@@ -7,8 +7,8 @@ use std::str::FromStr;
 use sha2::{Digest, Sha256};
 
 use crate::names::identity::{CellId, ScenarioId};
-use crate::suite::problem::{Problem, ProblemDetails};
-use crate::suite::rule::Rule;
+use crate::suite::loading::problem::{Problem, ProblemDetails};
+use crate::suite::validation::rule::Rule;
 
 /// Takes the place of a file name in problems.
 pub(super) const FLAG: &str = "--shard";

@@ -8,10 +8,10 @@ use crate::names::interaction::Dependency;
 use crate::names::semantics::Semantics;
 use crate::spec::FaultSpec;
 use crate::spec::interaction::Action;
-use crate::suite::share_group::{
+use crate::suite::definition::share_group::{
     DELIVERY_LIMIT, DLQ_COPIES_RECORDS, DLQ_PREFIX, DLQ_TOPIC, OWN_DLQ,
 };
-use crate::suite::vocabulary::RECORD_LOCK_SETTING;
+use crate::suite::definition::vocabulary::RECORD_LOCK_SETTING;
 
 /// The record lock of the scenarios that wait for it to expire.
 pub(crate) const SHORT_LOCK_MS: u32 = 3000;

@@ -8,8 +8,8 @@ use super::build::scenario_variant;
 use super::candidates::{Candidate, controls};
 use super::unit::build_unit;
 use super::{Cell, UnitRole};
-use crate::suite::problem::{Problem, ProblemDetails};
-use crate::suite::rule::Rule;
+use crate::suite::loading::problem::{Problem, ProblemDetails};
+use crate::suite::validation::rule::Rule;
 
 /// Before `--shard` is applied.
 const MAX_CELLS: u64 = 1_000_000;

@@ -13,8 +13,8 @@ use std::sync::LazyLock;
 use super::*;
 use crate::names::Failpoint;
 use crate::spec::FaultSpec;
-use crate::suite::manifest::WorkerManifest;
-use crate::suite::model::{OnDeadLetterFailure, ResourcePresence};
+use crate::suite::definition::manifest::WorkerManifest;
+use crate::suite::definition::model::{OnDeadLetterFailure, ResourcePresence};
 use crate::suite::{LoadedFiles, load};
 
 const VALID: &str = "fixtures/suites/valid";
@@ -37,7 +37,7 @@ fn fixture_request() -> Request {
 
 /// The fixture worker without its short list of options, so that it accepts those of every suite.
 fn worker() -> WorkerManifest {
-    let mut worker = crate::suite::manifest::load(Path::new(WORKER)).unwrap();
+    let mut worker = crate::suite::definition::manifest::load(Path::new(WORKER)).unwrap();
     worker.clients.values_mut().for_each(|client| client.options = None);
     worker
 }
@@ -215,7 +215,8 @@ fn an_option_that_the_client_rejects_is_a_planning_error() {
     let problems = |manifest_option: &str, extra_yaml: &str| {
         let text = text.replace("session.timeout.ms: 1..3600000", manifest_option);
         std::fs::write(folder.path().join("worker.yaml"), text).unwrap();
-        let manifest = crate::suite::manifest::load(&folder.path().join("worker.yaml")).unwrap();
+        let manifest =
+            crate::suite::definition::manifest::load(&folder.path().join("worker.yaml")).unwrap();
         let suite = std::fs::read_to_string(format!("{VALID}/smallest.yaml")).unwrap();
         let role = "role: consumer";
         assert!(suite.contains(role));
@@ -245,7 +246,7 @@ fn an_option_that_the_client_rejects_is_a_planning_error() {
 fn every_shipped_scenario_can_be_planned_for_every_client_version() {
     let folders = std::fs::read_dir("fixtures/workers").unwrap().map(|entry| entry.unwrap().path());
     let files = folders.map(|folder| folder.join("worker.yaml")).filter(|file| file.exists());
-    let workers = files.map(|file| crate::suite::manifest::load(&file).unwrap());
+    let workers = files.map(|file| crate::suite::definition::manifest::load(&file).unwrap());
     let manifests: Vec<_> = workers.flat_map(|manifest| manifest.variants()).collect();
     let all = Request { profile: Some("all".to_owned()), manifests, ..request() };
     let libraries = plan(&all).cells.into_iter().map(|cell| cell.client.library);

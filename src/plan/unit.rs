@@ -8,9 +8,11 @@ use crate::checks::{Pin, PinSubject, Scope};
 use crate::names::{BrokerKind, Role, ServerKind};
 use crate::spec::FaultSpec;
 use crate::spec::swap::{ServerUpgradePath, UpgradeOutcome};
-use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::model::{Limits, Phase, PhaseEndCondition, ResourcePresence, Topology, Workload};
-use crate::suite::waits;
+use crate::suite::definition::effective_scenario::EffectiveScenario;
+use crate::suite::definition::model::{
+    Limits, Phase, PhaseEndCondition, ResourcePresence, Topology, Workload,
+};
+use crate::suite::definition::waits;
 
 /// The parts of a scenario that no control changes.
 pub(super) struct FixedParts {

@@ -6,7 +6,7 @@ use super::{Plan, Unit, UnitRole};
 use crate::checks::state::StateSpec;
 use crate::checks::state::races::{Schedule, WitnessRun};
 use crate::names::Role;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 impl Unit {
     /// Set for an overlap and for a witness run.

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 pub(crate) use self::error::FastStartError;
 pub(crate) use self::jar_command::JarCommand;
 pub(crate) use self::prepared_jar::PreparedJar;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 const VARIABLE: &str = ServiceSpec::JVM_VARIABLE;
 /// The optimizing compiler costs more than it saves in a short life. Without it, the code cache

@@ -20,7 +20,7 @@ use crate::names::{Level, Outcome, serialized_name};
 use crate::plan::conformance::ConformanceProfile;
 use crate::plan::external;
 use crate::plan::fingerprint::Fingerprints;
-use crate::suite::vocabulary::CONTRACT_VERSION;
+use crate::suite::definition::vocabulary::CONTRACT_VERSION;
 use crate::verdict::command::shell_line;
 use crate::verdict::{CellReport, KnownReport, RateReport, RunReport};
 

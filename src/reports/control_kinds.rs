@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::suite::control_spec::Defect;
+use crate::suite::definition::control_spec::Defect;
 use crate::verdict::{CellReport, ControlReport, RunReport};
 
 /// The caveat for a cell for which [`expectation_only`] is true.

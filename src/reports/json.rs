@@ -12,8 +12,8 @@ use super::service::result::ServiceResult;
 use super::text::needs_escape;
 use crate::checks::{Finding, FindingResult};
 use crate::names::{BrokerKind, Cause, EvidenceSource, Level, Outcome, ServerKind};
-use crate::suite::control_spec::Defect;
-use crate::suite::manifest::MissingCapability;
+use crate::suite::definition::control_spec::Defect;
+use crate::suite::definition::manifest::MissingCapability;
 use crate::verdict::crash_map::CrashMap;
 use crate::verdict::{
     CellReport, ControlReport, Counts, Durations, EventAnomalies, ExpectationReport, FaultReport,

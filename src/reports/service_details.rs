@@ -14,7 +14,7 @@ use crate::evidence::limits::MAX_DOCUMENT_MIB;
 use crate::evidence::secrets::redact;
 use crate::names::Role;
 use crate::plan::{Plan, Unit};
-use crate::suite::program_arguments::is_withheld;
+use crate::suite::definition::program_arguments::is_withheld;
 use crate::verdict::command::shell_line;
 use crate::verdict::{CellReport, RunReport};
 

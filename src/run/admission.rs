@@ -19,7 +19,7 @@ use crate::evidence::event::Event;
 use crate::evidence::store::find_history;
 use crate::names::Role;
 use crate::plan::{LeaseKind, Unit, UnitRole};
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 /// Added to the priority of each unit that is not urgent.
 const ORDINARY_PRIORITY: usize = usize::MAX / 2;

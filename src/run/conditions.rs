@@ -14,8 +14,8 @@ use crate::names::{Role, TopicRole};
 use crate::plan::Unit;
 use crate::spec::admin::AdminAction;
 use crate::spec::{EventRef, FaultSpec};
-use crate::suite::model::{PhaseEndCondition, WorkerSpec, WorkloadSubset};
-use crate::suite::outbox::applications;
+use crate::suite::definition::model::{PhaseEndCondition, WorkerSpec, WorkloadSubset};
+use crate::suite::definition::outbox::applications;
 use crate::wait::{self, PollOutcome};
 
 /// Waits for a phase's condition. One that stays unmet is recorded, and left to the verdict.

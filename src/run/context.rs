@@ -38,7 +38,7 @@ use crate::names::{Cause, Role, TopicRole};
 use crate::plan::Unit;
 use crate::process::sockets::SocketTable;
 use crate::process::spawner::{ProcessSpec, Spawner};
-use crate::suite::model::WorkerSpec;
+use crate::suite::definition::model::WorkerSpec;
 use crate::wait::{self, Deadline, PollOutcome};
 use crate::wire::Frame;
 use crate::workers::live::{LiveWorker, WorkerMessage};

@@ -40,7 +40,7 @@ use crate::names::BrokerKind;
 use crate::plan::{Plan, Unit};
 use crate::process::spawner::{ProcessSpec, Spawner};
 use crate::spec::FaultSpec;
-use crate::suite::model::PhaseEndCondition;
+use crate::suite::definition::model::PhaseEndCondition;
 use crate::verdict::{ServerRun, UnitRun, WorkerRun};
 
 /// The caller's decision after a unit has ended.

@@ -24,7 +24,7 @@ use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::kill::SIGKILL;
 use crate::spec::swap::ServerUpgradePath;
 use crate::spec::terminate::SIGTERM;
-use crate::suite::model::{Topology, WorkerSpec};
+use crate::suite::definition::model::{Topology, WorkerSpec};
 use crate::wait::{self, Deadline, PollOutcome};
 use crate::workers::live::LiveWorker;
 use crate::workers::protocol::ToWorker;

@@ -6,7 +6,7 @@ use super::progress::UnitProgress;
 use super::waiting::has_exited;
 use crate::evidence::event::Process;
 use crate::plan::Unit;
-use crate::suite::outbox::{applications, outbox_owner};
+use crate::suite::definition::outbox::{applications, outbox_owner};
 use crate::wait::PollOutcome;
 use crate::workers::protocol::WorkItem;
 

@@ -13,7 +13,7 @@ use crate::evidence::Recorder;
 use crate::evidence::event::{Event, LogEntry, ReadKind};
 use crate::names::TopicRole;
 use crate::spec::FaultSpec;
-use crate::suite::model::Phase;
+use crate::suite::definition::model::Phase;
 
 /// Records the audit table at the end of a phase, if a check needs it.
 pub(super) async fn record_audit(context: &UnitContext, phase: &str) -> Result<(), EnvError> {

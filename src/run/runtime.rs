@@ -21,7 +21,7 @@ use crate::evidence::event::table::Table;
 use crate::names::{Cause, Role};
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
-use crate::suite::model::{Phase, WorkerSpec};
+use crate::suite::definition::model::{Phase, WorkerSpec};
 
 /// Runs a unit from provisioning to release. Errors of the runner are recorded in its history.
 pub(crate) async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSender) {

@@ -14,7 +14,7 @@ use crate::completion::rules::start_up;
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, Exit, Process};
 use crate::names::{Cause, Role};
-use crate::suite::model::PhaseEndCondition;
+use crate::suite::definition::model::PhaseEndCondition;
 use crate::wait;
 use crate::workers::live::LiveWorker;
 

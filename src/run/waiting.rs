@@ -7,7 +7,7 @@ use crate::brokers::BrokerError;
 use crate::env::EnvError;
 use crate::evidence::event::{Event, Process};
 use crate::names::{Cause, TopicRole};
-use crate::suite::model::PhaseEndCondition;
+use crate::suite::definition::model::PhaseEndCondition;
 use crate::wait::{self, Deadline, PollOutcome};
 
 /// The time for a worker to send `hello`, not counting its waits for a CPU.

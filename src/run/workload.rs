@@ -22,11 +22,15 @@ use crate::names::event_id::{event_integer, event_uuid, ordinal_of};
 use crate::names::message_time::MessageTime;
 use crate::plan::Unit;
 use crate::spec::chaos::schedule::SplitMix64;
-use crate::suite::model::{RepeatPayload, WorkloadSubset};
-use crate::suite::program::{SampleMessage, SamplesFileError, read_samples_file, sample_for_event};
-use crate::suite::template::{self, MESSAGE_PLACEHOLDERS, TIME_PLACEHOLDERS};
-use crate::suite::workload::PublishAttribute;
-use crate::suite::workload_subset::{includes_first_publish, includes_repeat_publishes};
+use crate::suite::definition::model::{RepeatPayload, WorkloadSubset};
+use crate::suite::definition::program::{
+    SampleMessage, SamplesFileError, read_samples_file, sample_for_event,
+};
+use crate::suite::definition::template::{self, MESSAGE_PLACEHOLDERS, TIME_PLACEHOLDERS};
+use crate::suite::definition::workload::PublishAttribute;
+use crate::suite::definition::workload_subset::{
+    includes_first_publish, includes_repeat_publishes,
+};
 use crate::wire::EVENT_ID_HEADER;
 use crate::workers::protocol::{ItemAttributes, WorkItem};
 

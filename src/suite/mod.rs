@@ -1,44 +1,26 @@
 //! The suite language. `load` parses YAML files into typed values with source positions, and
 //! `validate` checks their references and logic. Both report all problems of all files at once.
 
-mod definition;
-mod loading;
-mod reference;
-mod validation;
+pub(crate) mod definition;
+pub(crate) mod loading;
+pub(crate) mod reference;
+pub(crate) mod validation;
 
-pub(crate) use definition::{
-    client_libraries, control_spec, deviations, effective_scenario, handler, manifest, model,
-    options, outbox, pins, program, repeat, version_range, vocabulary, waits, workload,
-    workload_subset,
-};
-pub(crate) use definition::{
-    compose, deployment, endpoint, id_location, ignored_options, pipeline, program_arguments,
-    program_placeholders, request, server_pin, share_group, template, vary,
-};
-pub(crate) use loading::load::load;
-pub(crate) use loading::load::load_source;
-pub(crate) use loading::{
-    discover::nearest_pins, load::load_texts, load::load_with_notes, load::read_text, notation,
-    option_values::respell_options, partial::KnownFolder, service_file,
-};
-pub(crate) use loading::{expand, parse};
-pub(crate) use loading::{problem, source};
-use model::{Scenario, SuiteFile};
-use pins::{PinsFile, ProfileFile};
-pub use problem::Problem;
-pub(crate) use reference::clause_sources;
-pub(crate) use reference::{descriptions, keywords, schema};
+use definition::model::{Scenario, SuiteFile};
+use definition::pins::{PinsFile, ProfileFile};
+pub(crate) use loading::discover::nearest_pins;
+pub(crate) use loading::load::{load, load_source, load_texts, load_with_notes, read_text};
+pub(crate) use loading::option_values::respell_options;
+pub(crate) use loading::partial::KnownFolder;
+pub use loading::problem::Problem;
+use loading::source::SourceFile;
 use sha2::{Digest, Sha256};
-use source::SourceFile;
-pub use validate::validate;
-pub(crate) use validate::validate_expiry_dates;
-use validation::{lint, validate, validator};
-pub(crate) use validation::{rule, unsupported};
+pub use validation::validate::validate;
+pub(crate) use validation::validate::validate_expiry_dates;
 
-pub(crate) use crate::spec::duration;
-use crate::suite::client_libraries::ClientLibraries;
-use crate::suite::deviations::DeviationsFile;
-use crate::suite::manifest::WorkerManifest;
+use crate::suite::definition::client_libraries::ClientLibraries;
+use crate::suite::definition::deviations::DeviationsFile;
+use crate::suite::definition::manifest::WorkerManifest;
 
 /// A file that was parsed according to its `kind`, with its source for locating problems.
 #[derive(Debug, Clone)]

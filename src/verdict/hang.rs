@@ -17,7 +17,7 @@ use crate::names::{BrokerKind, Cause, Role};
 use crate::plan::Unit;
 use crate::spec::FaultSpec;
 use crate::spec::frame::FrameSelector;
-use crate::suite::model::WorkerSpec;
+use crate::suite::definition::model::WorkerSpec;
 
 /// The shortest pause that counts as a hang.
 const HANG_MS: u64 = 20_000;

@@ -16,8 +16,8 @@ use crate::checks::{FindingResult, PinSubject};
 use crate::evidence::History;
 use crate::names::{Cause, Outcome, ServerKind};
 use crate::plan::{Cell, KnownIssue};
-use crate::suite::deviations::DeviationFrequency;
-use crate::suite::version_range::RangeCoverage;
+use crate::suite::definition::deviations::DeviationFrequency;
+use crate::suite::definition::version_range::RangeCoverage;
 
 /// How long a suggested entry accepts its failure.
 const ACCEPTED_MONTHS: i32 = 6;

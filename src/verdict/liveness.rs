@@ -26,7 +26,7 @@ use crate::evidence::starvation::Starvation;
 use crate::names::setting_names::SettingNames;
 use crate::names::{CallOutcome, Operation, Role, TopicRole};
 use crate::plan::Unit;
-use crate::suite::model::WorkerSpec;
+use crate::suite::definition::model::WorkerSpec;
 
 const MIN_SERVICE_STALL_MS: u64 = REACTION.as_millis() as u64;
 /// The shortest stall without an earlier step to compare with.

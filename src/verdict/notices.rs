@@ -22,7 +22,7 @@ use crate::names::{EvidenceSource, Role};
 use crate::plan::{Unit, UnitRole};
 use crate::spec::FaultSpec;
 use crate::spec::admin::AdminAction;
-use crate::suite::model::PhaseEndCondition;
+use crate::suite::definition::model::PhaseEndCondition;
 
 const RISK_COUNT: usize = Risk::ALL.len();
 

@@ -8,7 +8,7 @@ use crate::checks::queries::is_timeout;
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::{BrokerKind, Operation};
-use crate::suite::model::WorkerSpec;
+use crate::suite::definition::model::WorkerSpec;
 
 #[derive(Default)]
 pub(super) struct PendingPublishes {

@@ -24,9 +24,9 @@ use crate::names::{
 };
 use crate::plan::Unit;
 use crate::spec::script::{Action, Script};
-use crate::suite::model::SubscriptionType;
-use crate::suite::version_range::VersionRange;
-use crate::suite::vocabulary::RECORD_LOCK_SETTING;
+use crate::suite::definition::model::SubscriptionType;
+use crate::suite::definition::version_range::VersionRange;
+use crate::suite::definition::vocabulary::RECORD_LOCK_SETTING;
 
 const BATCH_INDEX_ACK_SETTING: &str = "acknowledgmentAtBatchIndexLevelEnabled";
 /// The Pulsar versions in which that setting is on by default (PIP-391). The runner leaves it so.

@@ -18,8 +18,10 @@ use crate::names::{
     CallOutcome, Cause, Failpoint, LogCoordinates, Operation, Position, Role, TopicRole,
 };
 use crate::plan::Unit;
-use crate::suite::workload::RepeatPayload;
-use crate::suite::workload_subset::{includes_first_publish, includes_repeat_publishes};
+use crate::suite::definition::workload::RepeatPayload;
+use crate::suite::definition::workload_subset::{
+    includes_first_publish, includes_repeat_publishes,
+};
 
 /// The first inconsistent report of each process.
 pub(super) fn inconsistent_reports(unit: &Unit, history: &History) -> Vec<EvidenceProblem> {

@@ -21,8 +21,8 @@ use crate::evidence::source::HistorySource;
 use crate::names::setting_names::SettingNames;
 use crate::names::{BrokerKind, EvidenceSource, Role};
 use crate::plan::{Unit, UnitRole};
-use crate::suite::model::SubscriptionType;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::model::SubscriptionType;
+use crate::suite::definition::program::ServiceSpec;
 
 /// Whether each `state` check among the findings has passed. An undecided one can be a difference.
 pub(super) fn is_as_expected(findings: &[Finding]) -> bool {

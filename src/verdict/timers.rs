@@ -2,9 +2,9 @@
 
 use crate::plan::Unit;
 use crate::spec::FaultSpec;
-use crate::suite::handler::HandlerAction;
-use crate::suite::model::WorkerSpec;
-use crate::suite::waits::{option_ms, redelivery_timeout_of};
+use crate::suite::definition::handler::HandlerAction;
+use crate::suite::definition::model::WorkerSpec;
+use crate::suite::definition::waits::{option_ms, redelivery_timeout_of};
 
 /// Options that delay a delivery, a retry or an ACK. A value may be a list of milliseconds.
 const DELAY_OPTIONS: [&str; 10] = [

@@ -14,7 +14,7 @@ use crate::evidence::event::{
 use crate::names::setup_failure::SetupFailure;
 use crate::names::{Cause, ServerKind};
 use crate::plan::Unit;
-use crate::suite::server_pin;
+use crate::suite::definition::server_pin;
 
 /// The exit of a worker that finds the runner's request invalid.
 const REQUEST_REFUSED: Exit = Exit::Code(64);

@@ -17,7 +17,7 @@ use crate::env::EnvError;
 use crate::evidence::hashing::sha256_of;
 use crate::process::spawner::ProcessSpec;
 use crate::process::tool;
-use crate::suite::manifest::{BuildSpec, Toolchain, WorkerManifest};
+use crate::suite::definition::manifest::{BuildSpec, Toolchain, WorkerManifest};
 use crate::wait::{self, PollOutcome};
 
 /// After this long, another run that is building the same worker is considered stuck.

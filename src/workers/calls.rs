@@ -7,7 +7,7 @@ use super::protocol::{BrokerAddress, LineError, WorkItem};
 use crate::evidence::event::script::{AssignmentChange, Delivery};
 use crate::names::{CallOutcome, Position, Properties};
 use crate::spec::script::Action;
-use crate::suite::model::SubscriptionType;
+use crate::suite::definition::model::SubscriptionType;
 
 /// The stderr of the nth worker that serves calls is saved as `logs/<this>-<n>.stderr`.
 pub(crate) const CALL_WORKER_LOG: &str = "script-client";

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use crate::names::{
     BrokerKind, CallOutcome, Failpoint, LogCoordinates, Operation, Position, Properties, Role,
 };
-use crate::suite::handler::{HandlerAction, HandlerRule};
-use crate::suite::model::{Limits, OnDeadLetterFailure, SubscriptionType};
-use crate::suite::workload::PublishAttribute;
+use crate::suite::definition::handler::{HandlerAction, HandlerRule};
+use crate::suite::definition::model::{Limits, OnDeadLetterFailure, SubscriptionType};
+use crate::suite::definition::workload::PublishAttribute;
 use crate::wait::MAX_DEADLINE_FACTOR;
 
 pub(crate) const PROTOCOL_VERSION: u32 = 1;
@@ -113,7 +113,7 @@ pub(crate) struct TargetConfig {
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct DeadLetterConfig {
     pub topic: String,
-    pub mode: crate::suite::model::DeadLetterMode,
+    pub mode: crate::suite::definition::model::DeadLetterMode,
     pub(crate) max_deliveries: u32,
     pub(crate) on_failure: OnDeadLetterFailure,
 }

@@ -9,7 +9,7 @@ use tokio::process::Command;
 use super::build::try_build;
 use crate::env::EnvError;
 use crate::process::tool;
-use crate::suite::manifest::{self, WorkerManifest};
+use crate::suite::definition::manifest::{self, WorkerManifest};
 
 /// The step that failed when a worker was fetched and built for a client version.
 #[derive(Debug, thiserror::Error)]

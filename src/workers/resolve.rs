@@ -12,7 +12,7 @@ use crate::env::checkout::cache_folder;
 use crate::evidence::hashing::sha256_of;
 use crate::names::setup_failure::SetupFailure;
 use crate::process::tool;
-use crate::suite::manifest::{ClientReleases, WorkerManifest};
+use crate::suite::definition::manifest::{ClientReleases, WorkerManifest};
 
 /// The directories of the copy that hold downloads and a local build. The lock hash covers both.
 const RESOLVED: &str = "resolved";

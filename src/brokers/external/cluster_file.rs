@@ -17,8 +17,8 @@ use super::truststore::{self, Certificates};
 use crate::evidence::secrets;
 use crate::names::BrokerKind;
 use crate::plan::external::BrokerSettings;
-use crate::suite::parse::parse_document_with_line;
-use crate::suite::pins::is_pin;
+use crate::suite::definition::pins::is_pin;
+use crate::suite::loading::parse::parse_document_with_line;
 use crate::user_file::{self, FileKind};
 
 /// The tenant of a cluster file that names none, and of the runner's own Pulsar.

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::suite::notation::{self, is_same_keyword};
-use crate::suite::source::{SourceFile, YamlStep};
+use crate::suite::loading::notation::{self, is_same_keyword};
+use crate::suite::loading::source::{SourceFile, YamlStep};
 
 /// The keys at any depth.
 const KEYS: [&str; 31] = [

@@ -143,7 +143,7 @@ impl ClusterSession {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::suite::parse::{DocumentError, parse_document_with_line};
+    use crate::suite::loading::parse::{DocumentError, parse_document_with_line};
 
     fn parse(kill: &str) -> std::result::Result<Commands, DocumentError> {
         parse_document_with_line(&format!("stop: true\nkill: {kill}\nstart: [up]\n"))

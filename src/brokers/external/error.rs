@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use super::client_properties::PropertiesError;
 use super::cluster_file::MAX_PREFIX_BYTES;
 use crate::names::BrokerKind;
-use crate::suite::parse::DocumentError;
+use crate::suite::loading::parse::DocumentError;
 use crate::user_file::{ReadError, ReadProblem};
 
 #[derive(Debug, thiserror::Error)]

@@ -13,8 +13,8 @@ use super::client::REQUEST_TIMEOUT;
 use super::request::{RequestError, send_request};
 use super::{KafkaObserver, broker_error};
 use crate::brokers::BrokerError;
-use crate::suite::model::Destination;
-use crate::suite::share_group::DLQ_TOPIC;
+use crate::suite::definition::model::Destination;
+use crate::suite::definition::share_group::DLQ_TOPIC;
 
 /// A share group must receive the records published before its first member joined.
 pub(super) const SHARE_START: (&str, &str) = ("share.auto.offset.reset", "earliest");

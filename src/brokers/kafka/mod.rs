@@ -45,8 +45,8 @@ use crate::evidence::event::{LogEntry, ReadKind, TopicCounts};
 use crate::names::{BrokerKind, TopicRole};
 use crate::spec::admin::AdminAction;
 use crate::spec::withhold::WithheldResource;
-use crate::suite::model::Topology;
-use crate::suite::share_group::DLQ_PREFIX;
+use crate::suite::definition::model::Topology;
+use crate::suite::definition::share_group::DLQ_PREFIX;
 
 /// The default `reader_group`.
 const OBSERVER_GROUP: &str = "ackproof-observer";

@@ -16,7 +16,7 @@ use super::request::{RequestError, send_request};
 use super::version::{api_versions, offers};
 use crate::brokers::external::ClusterSession;
 use crate::plan::external::groups::{GroupLack, GroupNeeds};
-use crate::suite::share_group::DLQ_TOPIC;
+use crate::suite::definition::share_group::DLQ_TOPIC;
 
 /// A heartbeat with this epoch is that of a member, so it creates no group.
 const MEMBER_EPOCH: i32 = 1;

@@ -7,7 +7,7 @@ use super::KafkaObserver;
 use crate::brokers::{Broker, BrokerError, LogSink, UnitNames};
 use crate::evidence::event::LogEntry;
 use crate::names::{BrokerKind, Position, TopicRole};
-use crate::suite::model::Topology;
+use crate::suite::definition::model::Topology;
 
 /// The broker writes no dead letter to a topic without this config.
 const ACCEPTS_DEAD_LETTERS: (&str, &str) = ("errors.deadletterqueue.group.enable", "true");

@@ -7,8 +7,8 @@ use super::cluster::roles;
 use crate::brokers::InvalidSetting;
 use crate::containers::spec::{ServerAddresses, ServerSpec};
 use crate::names::ServerKind;
-use crate::suite::model::enables_transaction_coordinator;
-use crate::suite::vocabulary::STANDALONE_ZOOKEEPER;
+use crate::suite::definition::model::enables_transaction_coordinator;
+use crate::suite::definition::vocabulary::STANDALONE_ZOOKEEPER;
 
 /// The container's port for the binary protocol, which workers reach through the proxy.
 const SERVICE_PORT: u16 = 6650;

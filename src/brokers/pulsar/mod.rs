@@ -37,7 +37,7 @@ use crate::evidence::event::{ReadKind, TopicCounts};
 use crate::names::{BrokerKind, EvidenceSource, TopicRole};
 use crate::spec::admin::AdminAction;
 use crate::spec::withhold::WithheldResource;
-use crate::suite::model::{ResourcePresence, Topology};
+use crate::suite::definition::model::{ResourcePresence, Topology};
 use crate::wait::{self, PollOutcome};
 
 /// The message id that starts a subscription at the oldest retained message.

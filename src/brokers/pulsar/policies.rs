@@ -11,7 +11,7 @@ use super::admin::broker_error;
 use super::{POLL_INTERVAL, PulsarObserver, SETTLE_TIMEOUT, namespace_of, namespace_path};
 use crate::brokers::{BrokerError, UnitNames};
 use crate::names::BrokerKind;
-use crate::suite::model::Topology;
+use crate::suite::definition::model::Topology;
 use crate::wait::{self, PollOutcome};
 
 const TOPIC_PREFIX: &str = "topic/";

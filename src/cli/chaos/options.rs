@@ -25,8 +25,8 @@ use crate::drivers::service::description::Service;
 use crate::names::{BrokerKind, serialized_name};
 use crate::spec::chaos::{MAX_STEPS, StepKind};
 use crate::spec::duration::DurationSpec;
-use crate::suite::handler::MAX_WORKLOAD_EVENTS;
-use crate::suite::model::SubscriptionType;
+use crate::suite::definition::handler::MAX_WORKLOAD_EVENTS;
+use crate::suite::definition::model::SubscriptionType;
 use crate::workers::protocol::STREAMED_WORKLOAD;
 
 /// Keeps the generated suite within the size limits of one file.

@@ -1,7 +1,7 @@
 //! Prints the entries of the manual's catalogue: faulty and fixed code for each cause and risk.
 
 use crate::checks::state::risks::Risk;
-use crate::suite::notation::is_same_keyword;
+use crate::suite::loading::notation::is_same_keyword;
 
 const CATALOGUE: &str = include_str!("../../../docs/results/catalogue.md");
 const CODE_FENCE: &str = "```";

@@ -1,7 +1,7 @@
 //! Explains the rules that decide what a difference in a service's state means.
 
 use crate::checks::state::rules::RULES;
-use crate::suite::notation::is_same_keyword;
+use crate::suite::loading::notation::is_same_keyword;
 
 pub(super) fn names() -> Vec<&'static str> {
     RULES.iter().map(|rule| rule.name).collect()

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::names::{BrokerKind, Role};
-use crate::suite::client_libraries::ClientLibraries;
-use crate::suite::options::{self, ClientOptions};
+use crate::suite::definition::client_libraries::ClientLibraries;
+use crate::suite::definition::options::{self, ClientOptions};
 
 const USED_AT: &str = "  used at:
     suite: scenarios[].workers.NAME.options.BROKER

@@ -5,7 +5,7 @@ use crate::checks::state::risks::Risk;
 use crate::checks::state::risks::policy::Consequence;
 use crate::checks::state::warnings::WarningKind;
 use crate::reports::service::risks::advice;
-use crate::suite::notation::is_same_keyword;
+use crate::suite::loading::notation::is_same_keyword;
 
 pub(super) fn names() -> Vec<&'static str> {
     // Only older runs have that warning, and the risk of its name explains it.

@@ -6,7 +6,7 @@ use std::error::Error as _;
 use clap::{Arg, ArgAction, Command};
 
 use crate::names::BrokerKind;
-use crate::suite::notation::{boolean, is_same_keyword};
+use crate::suite::loading::notation::{boolean, is_same_keyword};
 
 /// The subcommands that read the file. Each has a section of its name.
 pub(super) const SUBCOMMANDS: [&str; 2] = ["try", "chaos"];

@@ -10,8 +10,8 @@ use clap::{Arg, ArgMatches, Command};
 use super::keys::{Form, keys_of};
 use super::settings::Setting;
 use crate::suite::Problem;
-use crate::suite::rule::Rule;
-use crate::suite::source::{SourceFile, YamlPath};
+use crate::suite::loading::source::{SourceFile, YamlPath};
+use crate::suite::validation::rule::Rule;
 
 /// The settings that apply to one run of a subcommand.
 pub(super) struct Selection<'a> {

@@ -3,7 +3,7 @@
 
 mod keys;
 mod merge;
-mod refusal;
+pub(crate) mod refusal;
 mod schema;
 mod settings;
 #[cfg(test)]
@@ -25,11 +25,11 @@ pub(super) use self::todos::open_todos;
 use super::arguments::{option_value, options_of};
 use super::output;
 use crate::drivers::Error;
-use crate::suite::parse::parse_document;
-use crate::suite::problem::ProblemDetails;
-use crate::suite::rule::Rule;
-use crate::suite::service_file::{DeclaredKind, KIND, declared_kind};
-use crate::suite::source::SourceFile;
+use crate::suite::loading::parse::parse_document;
+use crate::suite::loading::problem::ProblemDetails;
+use crate::suite::loading::service_file::{DeclaredKind, KIND, declared_kind};
+use crate::suite::loading::source::SourceFile;
+use crate::suite::validation::rule::Rule;
 use crate::suite::{self, Problem};
 
 pub(super) const FILE_NAMES: [&str; 2] = ["ackproof.yaml", "ackproof.yml"];

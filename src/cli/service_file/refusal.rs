@@ -16,8 +16,8 @@ use crate::drivers::service::PlanError;
 use crate::evidence::secrets::redact;
 use crate::plan::server_config::ConfigFiles;
 use crate::suite::Problem;
-use crate::suite::rule::Rule;
-use crate::suite::source::{SourceFile, YamlPath};
+use crate::suite::loading::source::{SourceFile, YamlPath};
+use crate::suite::validation::rule::Rule;
 
 const SUBCOMMAND: &str = "try";
 

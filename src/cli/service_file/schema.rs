@@ -7,7 +7,7 @@ use clap::Command;
 use serde_json::{Map, Value, json};
 
 use super::keys::{Form, Key, SUBCOMMANDS, keys_of};
-use crate::suite::service_file::KIND;
+use crate::suite::loading::service_file::KIND;
 
 pub(super) fn schema(parser: &Command) -> Value {
     let mut schema = section(parser, "try");

@@ -4,11 +4,11 @@ use clap::Command;
 
 use super::keys::{Form, Key, SUBCOMMANDS, keys_of};
 use crate::suite::Problem;
-use crate::suite::notation::{boolean, is_same_keyword};
-use crate::suite::problem::{closest_match, suggest};
-use crate::suite::rule::Rule;
-use crate::suite::service_file::KIND;
-use crate::suite::source::{SourceFile, YamlPath, YamlValue};
+use crate::suite::loading::notation::{boolean, is_same_keyword};
+use crate::suite::loading::problem::{closest_match, suggest};
+use crate::suite::loading::service_file::KIND;
+use crate::suite::loading::source::{SourceFile, YamlPath, YamlValue};
+use crate::suite::validation::rule::Rule;
 use crate::verdict::command::shell_line;
 
 /// One key of the file.

@@ -153,7 +153,7 @@ fn the_schema_agrees_with_the_reader() {
         ("chaos: {faults: [fire]}", false),
     ] {
         let text = format!("{BASE}{keys}");
-        let file: serde_json::Value = suite::parse::parse_document(&text).expect("YAML");
+        let file: serde_json::Value = suite::loading::parse::parse_document(&text).expect("YAML");
         assert_eq!(validator.is_valid(&file), is_valid, "{keys}");
         assert_eq!(expand_with(&definition(), &text, "try").is_ok(), is_valid, "{keys}");
     }

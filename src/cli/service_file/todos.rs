@@ -4,8 +4,8 @@ use std::path::Path;
 
 use super::load;
 use crate::suite::Problem;
-use crate::suite::problem::ProblemDetails;
-use crate::suite::rule::Rule;
+use crate::suite::loading::problem::ProblemDetails;
+use crate::suite::validation::rule::Rule;
 
 /// Rendering a problem reads the whole text, so this bounds the time for a generated file.
 const MAX_TODOS: usize = 100;

@@ -6,7 +6,7 @@ use crate::cli::option_error::OptionError;
 use crate::containers::compose::kind::ServiceKind;
 use crate::containers::compose::stack;
 use crate::names::BrokerKind;
-use crate::suite::compose::ComposeSpec;
+use crate::suite::definition::compose::ComposeSpec;
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ComposeOptions {

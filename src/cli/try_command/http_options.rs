@@ -5,8 +5,8 @@ use std::path::Path;
 
 use clap::Args;
 
-use crate::suite::endpoint::{EndpointSpec, RouteResponse};
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::endpoint::{EndpointSpec, RouteResponse};
+use crate::suite::definition::program::ServiceSpec;
 use crate::user_file::{self, FileKind, ReadProblem};
 
 #[derive(Debug, thiserror::Error)]

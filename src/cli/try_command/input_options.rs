@@ -6,7 +6,7 @@ use clap::Args;
 
 use crate::brokers::schemas::DecimalEncoding;
 use crate::drivers::messages::export::Format;
-use crate::suite::id_location::IdLocation;
+use crate::suite::definition::id_location::IdLocation;
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(super) struct InputOptions {

@@ -7,7 +7,7 @@ use clap::Args;
 use super::values::split_command;
 use crate::cli::option_error::OptionError;
 use crate::evidence::secrets::externalize;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ProbeOptions {

@@ -6,8 +6,8 @@ use clap::Args;
 
 use crate::cli::option_error::OptionError;
 use crate::evidence::secrets::externalize;
-use crate::suite::program::{ComposeSpec, ServiceSpec};
-use crate::suite::request::{RequestError, RequestLine, check_header};
+use crate::suite::definition::program::{ComposeSpec, ServiceSpec};
+use crate::suite::definition::request::{RequestError, RequestLine, check_header};
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct RequestOptions {

@@ -20,7 +20,7 @@ use crate::drivers::service::ServiceTest;
 use crate::drivers::service::description::Service;
 use crate::plan::Plan;
 use crate::run::workload;
-use crate::suite::program::{ServiceSpec, read_samples_file};
+use crate::suite::definition::program::{ServiceSpec, read_samples_file};
 use crate::workers::protocol::WorkItem;
 
 const KCAT: &str = r#"{"topic":"orders","partition":0,"offset":5,"tstype":"create","ts":1,"#;

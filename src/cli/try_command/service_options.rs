@@ -35,7 +35,7 @@ use crate::drivers::stderr;
 use crate::evidence::secrets::externalize;
 use crate::names::BrokerKind;
 use crate::run::feed::inputs;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 use crate::workers::protocol::{CHOSEN_PARTITION, STREAMED_WORKLOAD};
 
 /// Each of the five keys has two events.

@@ -12,7 +12,7 @@ use self::files::{MountedFiles, Source, init_files, mounted_files};
 use super::error::ComposeError;
 use super::project::{Build, Project, Service};
 use crate::evidence::secrets::{register, register_process};
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 /// The variables of the official image, and then Bitnami's.
 const USER_VARIABLES: [&str; 2] = ["POSTGRES_USER", "POSTGRESQL_USERNAME"];

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::error::ComposeError;
 use super::project::{Project, invalid_output};
 use crate::evidence::secrets::redact;
-use crate::suite::parse::parse_document;
+use crate::suite::loading::parse::parse_document;
 use crate::user_file::{self, FileKind};
 
 /// In the order in which Compose looks for them.

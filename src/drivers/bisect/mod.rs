@@ -30,8 +30,8 @@ use crate::plan::Cell;
 use crate::plan::fingerprint::ScenarioKey;
 use crate::saved::{EvidenceError, evidence_error};
 use crate::suite::Problem;
-use crate::suite::pins::is_pin;
-use crate::suite::rule::Rule;
+use crate::suite::definition::pins::is_pin;
+use crate::suite::validation::rule::Rule;
 use crate::workers::releases::WorkerBuildError;
 
 pub(crate) struct BisectRequest {

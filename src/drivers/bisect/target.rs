@@ -13,9 +13,9 @@ use crate::names::ServerKind;
 use crate::plan::Unit;
 use crate::run::servers;
 use crate::suite::Problem;
-use crate::suite::manifest::WorkerManifest;
-use crate::suite::problem::{ProblemDetails, suggest};
-use crate::suite::rule::Rule;
+use crate::suite::definition::manifest::WorkerManifest;
+use crate::suite::loading::problem::{ProblemDetails, suggest};
+use crate::suite::validation::rule::Rule;
 use crate::workers::releases::{self, WorkerBuildError};
 
 const SERVERS: [ServerKind; 3] = [ServerKind::Kafka, ServerKind::Pulsar, ServerKind::Postgres];

@@ -17,10 +17,12 @@ use crate::checks::{Bound, CheckSpec};
 use crate::drivers::generated::scenario::{CONSUMER, PRODUCER, Scenario, failing_consumer, worker};
 use crate::names::{BrokerKind, EventSet, Role};
 use crate::spec::chaos::StepKind;
-use crate::suite::control_spec::Defect;
-use crate::suite::handler::{EventSelector, HandlerAction};
-use crate::suite::model::{PaymentProviderSpec, ResourcePresence, SubscriptionType, WorkerSpec};
-use crate::suite::vocabulary::PATTERN_WITHOUT_DATABASE;
+use crate::suite::definition::control_spec::Defect;
+use crate::suite::definition::handler::{EventSelector, HandlerAction};
+use crate::suite::definition::model::{
+    PaymentProviderSpec, ResourcePresence, SubscriptionType, WorkerSpec,
+};
+use crate::suite::definition::vocabulary::PATTERN_WITHOUT_DATABASE;
 
 /// The patterns that handle the events of a key in order, and that can do so in batches.
 const SEQUENTIAL_PATTERNS: [&str; 7] = [

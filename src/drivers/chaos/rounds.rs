@@ -16,7 +16,7 @@ use crate::names::event_id::ordinal_of;
 use crate::names::identity::ScenarioId;
 use crate::names::{Cause, Outcome};
 use crate::plan::Request;
-use crate::suite::problem::fail_on_errors;
+use crate::suite::loading::problem::fail_on_errors;
 use crate::suite::{Problem, validate};
 use crate::verdict::CellReport;
 use crate::verdict::command::shell_line;

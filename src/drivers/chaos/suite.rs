@@ -19,7 +19,7 @@ use crate::spec::chaos::{
     PULSAR_CLUSTER_STEPS, StepKind,
 };
 use crate::spec::duration::DurationSpec;
-use crate::suite::handler::EventSelector;
+use crate::suite::definition::handler::EventSelector;
 
 /// Below the size limit of a suite file, with room for edits.
 const MAX_PRINTED_BYTES: usize = 1_000_000;

@@ -9,7 +9,7 @@ use super::names::{has_word, words};
 use super::repository::{has_extension, read, stem};
 use super::schemas::{self, Encoding, Input, MessageType};
 use super::{Draft, Subject, addresses};
-use crate::suite::template::has_event_id;
+use crate::suite::definition::template::has_event_id;
 
 pub(super) const DEFAULT_TEMPLATE: &str =
     r#"{"id":"{event}","customer":"{key}","amount":{amount}}"#;

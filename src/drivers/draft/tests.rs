@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::brokers::schemas::TopicSchemas;
-use crate::suite::parse::parse_document;
-use crate::suite::template::fill;
+use crate::suite::definition::template::fill;
+use crate::suite::loading::parse::parse_document;
 
 const ORDER_SCHEMA: &str = r#"{"type": "record", "name": "Order", "fields": [
     {"name": "customerId", "type": "string"}, {"name": "orderId", "type": "string"},

@@ -1,8 +1,8 @@
 //! Writes the YAML and the comments of a drafted service file.
 
 use crate::containers::compose::project::Service;
-use crate::suite::notation::boolean;
-use crate::suite::service_file::KIND;
+use crate::suite::loading::notation::boolean;
+use crate::suite::loading::service_file::KIND;
 
 const HEADER: &str = "\
 # The options of `ackproof try` and `ackproof chaos`. Flags override them.

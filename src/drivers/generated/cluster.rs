@@ -5,7 +5,7 @@ use crate::drivers::planning::RunnablePlan;
 use crate::drivers::planning::cluster::{ClusterRefusal, ExistingCluster, Reason};
 use crate::names::BrokerKind;
 use crate::plan::{Plan, Unit};
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 impl Workspace {
     /// Sets or removes the cluster. `broker` is that of the service.

@@ -9,9 +9,9 @@ use crate::checks::state::StateSpec;
 use crate::names::{BrokerKind, EventSet, Level, Role};
 pub(crate) use crate::plan::baseline::worker;
 use crate::spec::FaultSpec;
-use crate::suite::control_spec::{ControlOverrides, ControlSpec, Defect};
-use crate::suite::handler::{EventSelector, HandlerAction, HandlerRule};
-use crate::suite::model::{
+use crate::suite::definition::control_spec::{ControlOverrides, ControlSpec, Defect};
+use crate::suite::definition::handler::{EventSelector, HandlerAction, HandlerRule};
+use crate::suite::definition::model::{
     DeadLetterMode, DeadLetterSpec, DeadLetterTopology, Destination, OnDeadLetterFailure, Phase,
     PhaseEndCondition, ResourcePresence, SubscriptionType, Topology, WorkerSpec, Workload,
 };
@@ -24,7 +24,7 @@ pub(crate) const FLOW: &str = "flow";
 /// The number of message keys, unless there are fewer events.
 pub(crate) const KEYS: u32 = 5;
 
-/// The writable counterpart of `suite::model::Scenario`, which needs source positions. A field that
+/// The writable counterpart of `suite::definition::model::Scenario`, which needs source positions. A field that
 /// is `None` or empty is not written, so it gets the loader's default.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Scenario {

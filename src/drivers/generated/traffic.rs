@@ -8,8 +8,8 @@ use crate::evidence::History;
 use crate::evidence::event::setting::UsedSetting;
 use crate::names::BrokerKind;
 use crate::names::client_setting::{ClientSetting, SubscriptionType};
-use crate::suite::handler::EventSelector;
-use crate::suite::workload::{AttributeRule, PublishAttribute};
+use crate::suite::definition::handler::EventSelector;
+use crate::suite::definition::workload::{AttributeRule, PublishAttribute};
 
 const BATCH_SIZE: &str = "5";
 /// A batch size that divides none of the usual limits of a poll, such as 100, 256 or 500, so polls

@@ -196,7 +196,7 @@ mod tests {
     use crate::checks::drained::DrainedSpec;
     use crate::drivers::generated::scenario::worker;
     use crate::names::{BrokerKind, Role};
-    use crate::suite::model::SubscriptionType;
+    use crate::suite::definition::model::SubscriptionType;
 
     #[test]
     fn default_values_are_left_out() {

@@ -7,7 +7,7 @@ use super::error::MessageError;
 use super::export::{Content, Format, Message};
 use crate::brokers::schemas::TopicSchemas;
 use crate::names::BrokerKind;
-use crate::suite::program::SampleMessage;
+use crate::suite::definition::program::SampleMessage;
 use crate::workers::protocol::TOPICS_AND_SCHEMAS;
 
 impl MessageOptions<'_> {

@@ -20,9 +20,9 @@ use self::export::{Content, Export, Format, Message};
 use crate::brokers::schemas::DecimalEncoding;
 use crate::checks::format_count;
 use crate::names::BrokerKind;
-use crate::suite::program::{RawHeader, SampleMessage};
-use crate::suite::program_placeholders::{Kind, misplaced};
-use crate::suite::template::{self, has_event_id};
+use crate::suite::definition::program::{RawHeader, SampleMessage};
+use crate::suite::definition::program_placeholders::{Kind, misplaced};
+use crate::suite::definition::template::{self, has_event_id};
 use crate::user_file::{self, FileKind};
 use crate::wire::EVENT_ID_HEADER;
 

@@ -1,6 +1,6 @@
 //! Finds names in braces that were probably meant as placeholders. They are published as text.
 
-use crate::suite::template::{self, MESSAGE_PLACEHOLDERS};
+use crate::suite::definition::template::{self, MESSAGE_PLACEHOLDERS};
 
 /// One edit from a placeholder, but usual in the URL and text templates of real messages.
 const ORDINARY_NAMES: [&str; 9] =

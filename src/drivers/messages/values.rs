@@ -5,7 +5,7 @@ use super::error::MessageError;
 use super::export::{Content, Format, Message};
 use crate::brokers::schemas::{Annotation, Author, DecimalEncoding, DecimalString, MessageSchema};
 use crate::run::feed::inputs::with_typical_values;
-use crate::suite::template;
+use crate::suite::definition::template;
 
 impl MessageOptions<'_> {
     /// Turns encoded values into JSON. They have the schema ids of another registry, and

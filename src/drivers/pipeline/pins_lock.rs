@@ -17,7 +17,7 @@ use crate::env::checkout::embedded;
 use crate::plan::{Plan, ServerKey};
 use crate::reports::write_atomically;
 use crate::run::servers::{NO_ADDRESSES, server_spec};
-use crate::suite::parse::{DocumentError, parse_document};
+use crate::suite::loading::parse::{DocumentError, parse_document};
 use crate::user_file::{self, FileKind, ReadProblem};
 use crate::workers::build::lock_files_hash;
 use crate::workers::releases::WorkerBuildError;

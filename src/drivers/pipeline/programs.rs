@@ -12,7 +12,7 @@ use crate::process::network::CannotClose;
 use crate::run::ProgressSender;
 use crate::run::feed::inputs::{self, InputError};
 use crate::run::subjects::service::compose;
-use crate::suite::program::{SamplesFileError, ServiceSpec, read_samples_file};
+use crate::suite::definition::program::{SamplesFileError, ServiceSpec, read_samples_file};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ProgramError {

@@ -10,7 +10,7 @@ use crate::checks::state::races::WitnessRun;
 use crate::evidence::source::HistorySource;
 use crate::plan::attempts::last_attempt_id;
 use crate::plan::{Cell, Plan, Unit, UnitRole};
-use crate::suite::manifest::MissingCapability;
+use crate::suite::definition::manifest::MissingCapability;
 use crate::verdict::races::{self, Pending};
 
 #[derive(Debug, Default)]

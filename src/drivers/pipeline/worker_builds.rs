@@ -12,7 +12,7 @@ use crate::env::EnvError;
 use crate::reports::progress::ProgressEvent;
 use crate::run::ProgressSender;
 use crate::run::execute::ReadyWorker;
-use crate::suite::manifest::WorkerManifest;
+use crate::suite::definition::manifest::WorkerManifest;
 use crate::wait::millis;
 use crate::workers::build;
 

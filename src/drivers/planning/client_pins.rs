@@ -6,11 +6,12 @@ use super::pin::broker_named;
 use super::worker_dirs::WorkerManifests;
 use crate::drivers::stderr;
 use crate::plan::{Plan, Request};
-use crate::suite::manifest::{self, WorkerManifest};
-use crate::suite::pins::is_pin;
-use crate::suite::problem::ProblemDetails;
-use crate::suite::rule::Rule;
-use crate::suite::{LoadedFiles, Problem, notation};
+use crate::suite::definition::manifest::{self, WorkerManifest};
+use crate::suite::definition::pins::is_pin;
+use crate::suite::loading::notation;
+use crate::suite::loading::problem::ProblemDetails;
+use crate::suite::validation::rule::Rule;
+use crate::suite::{LoadedFiles, Problem};
 
 /// Adds the variants and sets the request's manifests. Removes `@PATH` from its client pins.
 /// The planner reports a published version that no worker supports.

@@ -16,8 +16,8 @@ use crate::names::BrokerKind;
 use crate::plan::Plan;
 use crate::plan::external::groups::{GroupNeeds, mark_lacks};
 use crate::plan::external::{self, BrokerSettings};
-use crate::suite::problem::{Problem, ProblemDetails};
-use crate::suite::rule::Rule;
+use crate::suite::loading::problem::{Problem, ProblemDetails};
+use crate::suite::validation::rule::Rule;
 
 /// Why nothing can run on the cluster of a file.
 #[derive(Debug, thiserror::Error)]

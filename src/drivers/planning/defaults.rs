@@ -11,8 +11,8 @@ use crate::names::{BrokerKind, ServerKind};
 use crate::plan::conformance::ConformanceProfile;
 use crate::plan::{Plan, Request};
 use crate::spec::FaultSpec;
-use crate::suite::problem::{ProblemDetails, fail_on_errors};
-use crate::suite::rule::Rule;
+use crate::suite::loading::problem::{ProblemDetails, fail_on_errors};
+use crate::suite::validation::rule::Rule;
 use crate::suite::{self, LoadedFiles, Problem};
 
 pub(crate) const SUITES: &str = "suites";
@@ -244,8 +244,10 @@ pub(super) fn complete_versions(loaded: &LoadedFiles, request: &mut Request) {
     }
     for pin in &mut request.overrides {
         let Some((name, version)) = pin.split_once('=') else { continue };
-        *pin =
-            format!("{name}={}", suite::notation::strip_version_prefix(version).unwrap_or(version));
+        *pin = format!(
+            "{name}={}",
+            suite::loading::notation::strip_version_prefix(version).unwrap_or(version)
+        );
     }
     // Only the built-in suites pass validation with a broker that is not pinned.
     let selected: Vec<_> = sets().filter(|(name, _)| request.sets.contains(name)).collect();

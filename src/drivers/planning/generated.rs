@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::{add_libraries, client_pins, defaults, secrets, worker_dirs};
 use crate::plan::{self, Plan, Request};
-use crate::suite::problem::fail_on_errors;
+use crate::suite::loading::problem::fail_on_errors;
 use crate::suite::{self, LoadedFiles, Problem};
 
 pub(in crate::drivers) struct Planner {

@@ -24,9 +24,9 @@ use self::worker_dirs::{WORKERS_DIR, WorkerManifests, load_manifest, manifest_pa
 use super::stderr;
 use crate::env::checkout;
 use crate::plan::{self, Plan, Request, Unit};
-use crate::suite::client_libraries::ClientLibraries;
-use crate::suite::manifest::WorkerManifest;
-use crate::suite::problem::fail_on_errors;
+use crate::suite::definition::client_libraries::ClientLibraries;
+use crate::suite::definition::manifest::WorkerManifest;
+use crate::suite::loading::problem::fail_on_errors;
 use crate::suite::{self, LoadedFiles, Problem, read_text};
 
 /// Applies if the request has neither a profile nor a filter.

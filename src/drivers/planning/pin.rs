@@ -1,7 +1,7 @@
 //! Reads the parts of a `--pin` value: `NAME=VERSION`, or `NAME=VERSION@PATH` for a local build.
 
 use crate::names::BrokerKind;
-use crate::suite::notation::strip_version_prefix;
+use crate::suite::loading::notation::strip_version_prefix;
 
 /// The name, and the version as a plan has it: without a `v` prefix or the path of a local build.
 pub(crate) fn split(pin: &str) -> Option<(&str, &str)> {

@@ -13,7 +13,7 @@ use crate::env::round::PerRound;
 use crate::env::settings::keeps_rows_readable;
 use crate::evidence::secrets;
 use crate::plan::Plan;
-use crate::suite::program::{SampleMessage, ServiceSpec, read_samples_file};
+use crate::suite::definition::program::{SampleMessage, ServiceSpec, read_samples_file};
 
 /// The runner looks for these in a service's log, besides the words of errors.
 const LOG_WORDS: &str = "failure info debug trace warn warning unknown topic or partition";

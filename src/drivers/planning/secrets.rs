@@ -12,8 +12,8 @@ use crate::erased;
 use crate::evidence::secrets::{self, UnsetVariable};
 use crate::plan::Plan;
 use crate::suite::LoadedFiles;
-use crate::suite::program::{SampleMessage, ServiceSpec, read_samples_file};
-use crate::suite::request::RequestLine;
+use crate::suite::definition::program::{SampleMessage, ServiceSpec, read_samples_file};
+use crate::suite::definition::request::RequestLine;
 
 /// The environment variable that names a file of redaction patterns, one regex per line.
 pub(crate) const REDACTION_VARIABLE: &str = "ACKPROOF_HIDE";

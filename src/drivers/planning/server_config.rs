@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use crate::drivers::stderr;
 use crate::plan::server_config::{self, ConfigError, ConfigFiles, FileError};
 use crate::plan::{Plan, Request};
-use crate::suite::problem::ProblemDetails;
-use crate::suite::rule::Rule;
-use crate::suite::source::{SourceFile, YamlPath};
+use crate::suite::loading::problem::ProblemDetails;
+use crate::suite::loading::source::{SourceFile, YamlPath};
+use crate::suite::validation::rule::Rule;
 use crate::suite::{LoadedFiles, Problem};
 use crate::user_file::{self, FileKind};
 

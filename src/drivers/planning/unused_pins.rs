@@ -4,8 +4,8 @@
 use super::{RunnablePlan, pin, server_config};
 use crate::drivers::stderr;
 use crate::plan::{self, Plan, Request};
-use crate::suite::problem::ProblemDetails;
-use crate::suite::rule::Rule;
+use crate::suite::loading::problem::ProblemDetails;
+use crate::suite::validation::rule::Rule;
 use crate::suite::{LoadedFiles, Problem};
 
 /// Warns about each unused pin. A client set is an error if none of its pins applies.

@@ -8,9 +8,9 @@ use parking_lot::Mutex;
 use crate::env::checkout::{self, embedded};
 use crate::env::settings;
 use crate::names::BrokerKind;
-use crate::suite::manifest::{self, WorkerManifest};
-use crate::suite::problem::ProblemDetails;
-use crate::suite::rule::Rule;
+use crate::suite::definition::manifest::{self, WorkerManifest};
+use crate::suite::loading::problem::ProblemDetails;
+use crate::suite::validation::rule::Rule;
 use crate::suite::{Problem, read_text};
 
 /// The directory of the workers in an ackproof checkout.

@@ -123,7 +123,7 @@ mod tests {
     use crate::drivers::service::matrix::tests::service;
     use crate::drivers::service::samples::Samples;
     use crate::names::event_id::event_id;
-    use crate::suite::program::SampleMessage;
+    use crate::suite::definition::program::SampleMessage;
 
     #[test]
     fn a_request_is_a_path_if_both_runs_have_it_only_for_other_events() {

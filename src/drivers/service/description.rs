@@ -14,9 +14,11 @@ use crate::checks::state::StateSpec;
 use crate::drivers::generated::scenario::{FLOW, PRODUCER, Scenario, phase, worker};
 use crate::evidence::History;
 use crate::names::{BrokerKind, Role};
-use crate::suite::model::{PhaseEndCondition, ResourcePresence, SubscriptionType, WorkerSpec};
-use crate::suite::program::ServiceSpec;
-use crate::suite::share_group::DLQ_PREFIX;
+use crate::suite::definition::model::{
+    PhaseEndCondition, ResourcePresence, SubscriptionType, WorkerSpec,
+};
+use crate::suite::definition::program::ServiceSpec;
+use crate::suite::definition::share_group::DLQ_PREFIX;
 
 pub(super) const RELAY: &str = "relay";
 pub(super) const REDRIVER: &str = "redriver";

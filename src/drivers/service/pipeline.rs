@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::description::{REDRIVER, Service};
 use crate::drivers::generated::scenario::{PRODUCER, worker};
 use crate::names::Role;
-use crate::suite::model::WorkerSpec;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::model::WorkerSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 /// The workers that scenarios add.
 const RESERVED_NAMES: [&str; 5] =

@@ -9,8 +9,8 @@ use super::error::PlanError;
 use crate::drivers::generated::scenario::KEYS;
 use crate::drivers::generated::{prepare_directory, samples_file_name, yaml};
 use crate::env::private_files;
-use crate::suite::program::{SampleMessage, ServiceSpec, sample_for_event};
-use crate::suite::template;
+use crate::suite::definition::program::{SampleMessage, ServiceSpec, sample_for_event};
+use crate::suite::definition::template;
 
 /// In the middle of the default workload, and the last event of its key.
 const PREFERRED_TARGET: u32 = 7;

@@ -5,9 +5,10 @@ use serde_json::json;
 use super::ServiceTest;
 use crate::drivers::planning::defaults::DEFAULT_SET;
 use crate::names::ServerKind;
-use crate::suite::notation::strip_version_prefix;
-use crate::suite::pins::is_pin;
-use crate::suite::{self, server_pin};
+use crate::suite;
+use crate::suite::definition::pins::is_pin;
+use crate::suite::definition::server_pin;
+use crate::suite::loading::notation::strip_version_prefix;
 
 pub(super) const PATHS_FILE: &str = "upgrade-path.yaml";
 

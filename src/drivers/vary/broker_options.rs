@@ -2,7 +2,7 @@
 //! because the promises would then not apply.
 
 use crate::names::BrokerKind;
-use crate::suite::vary::LimitUnit;
+use crate::suite::definition::vary::LimitUnit;
 
 /// The name, the values, and the unit if it is a limit.
 pub(super) type BrokerOption = (&'static str, &'static [&'static str], Option<LimitUnit>);

@@ -10,8 +10,8 @@ use crate::drivers::generated::yaml;
 use crate::names::{BrokerKind, Level};
 use crate::spec::restart::ShutdownMode;
 use crate::spec::script::{Action, Script, Step};
-use crate::suite::model::SubscriptionType;
-use crate::suite::vary::{Feature, Order};
+use crate::suite::definition::model::SubscriptionType;
+use crate::suite::definition::vary::{Feature, Order};
 
 pub(super) const PROPERTY: &str = "vary";
 const ABOUT: &str = "Generated client options, calls and faults.";

@@ -15,10 +15,10 @@ use crate::evidence::secrets::is_secret_name;
 use crate::names::key_filter::{KeyFilter, is_dotted_words};
 use crate::names::properties::{self, Entry};
 use crate::names::{BrokerKind, Role};
-use crate::suite::ignored_options;
-use crate::suite::manifest::ClientManifest;
-use crate::suite::options::{AllowedValues, ClientOptions};
-use crate::suite::vary::Order;
+use crate::suite::definition::ignored_options;
+use crate::suite::definition::manifest::ClientManifest;
+use crate::suite::definition::options::{AllowedValues, ClientOptions};
+use crate::suite::definition::vary::Order;
 use crate::user_file::{self, FileKind, ReadProblem};
 
 // These lists have folded names. They cover the connection, the identity of a client, classes of

@@ -9,8 +9,8 @@ use super::traits::{self, Trait};
 use crate::drivers::planning::worker_dirs;
 use crate::names::BrokerKind;
 use crate::spec::script::{Action, Shape};
-use crate::suite::manifest::ClientManifest;
-use crate::suite::vary::Mode;
+use crate::suite::definition::manifest::ClientManifest;
+use crate::suite::definition::vary::Mode;
 
 /// The capabilities that scripts use without a feature or an optional call.
 const BUILT_IN: &str = "scripted_calls scripted_topics shared key_shared failover exclusive \

@@ -17,7 +17,7 @@ use super::seeds::block_of;
 use super::space::Space;
 use super::swarm::{Limit, Owner, Swarm};
 use super::world::World;
-use crate::suite::vary::Mode;
+use crate::suite::definition::vary::Mode;
 
 /// The scenarios of these seeds, with their ids.
 pub(super) fn cases(space: &Space, seeds: &[u64]) -> Vec<(String, Case)> {

@@ -15,7 +15,7 @@ use super::swarm::{MAX_WAIT_MS, Owner, Swarm};
 use super::world::Pattern;
 use crate::names::BrokerKind;
 use crate::spec::script::{Action, Shape, Step};
-use crate::suite::vary::{LimitUnit, Mode};
+use crate::suite::definition::vary::{LimitUnit, Mode};
 
 const MAX_STREAM_EVENTS: u32 = 2000;
 /// The `recovers` promise excuses publishes that fail sooner after a fault.

@@ -17,10 +17,11 @@ use crate::drivers::{Error, problem_in_option, stderr};
 use crate::names::{BrokerKind, Level};
 use crate::plan::{Cell, Request};
 use crate::spec::script::{Action, CAPABILITY, Script, Step};
-use crate::suite::manifest::{ClientManifest, WorkerManifest};
-use crate::suite::model::SubscriptionType;
-use crate::suite::version_range::{RangeCoverage, VersionRange};
-use crate::suite::{self, LoadedFiles, Problem, server_pin};
+use crate::suite::definition::manifest::{ClientManifest, WorkerManifest};
+use crate::suite::definition::model::SubscriptionType;
+use crate::suite::definition::server_pin;
+use crate::suite::definition::version_range::{RangeCoverage, VersionRange};
+use crate::suite::{self, LoadedFiles, Problem};
 
 /// The worker that needs no toolchain.
 const DEFAULT_WORKER: &str = "rust";

@@ -11,9 +11,9 @@ use super::resolve::WorkerError;
 use super::swarm::Limit;
 use crate::names::BrokerKind;
 use crate::spec::script::{Action, CAPABILITY, Shape, TOPICS_CAPABILITY};
-use crate::suite::manifest::ClientManifest;
-use crate::suite::model::SubscriptionType;
-use crate::suite::vary::{Mode, Order, VarySpec};
+use crate::suite::definition::manifest::ClientManifest;
+use crate::suite::definition::model::SubscriptionType;
+use crate::suite::definition::vary::{Mode, Order, VarySpec};
 
 /// The steps that need no entry in a manifest's `calls`, except those that affect a whole server.
 const ALWAYS_AVAILABLE: [Action; 13] = [

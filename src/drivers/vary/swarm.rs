@@ -4,7 +4,7 @@ use super::case::OptionGroup;
 use super::world::World;
 use crate::names::BrokerKind;
 use crate::spec::script::Action;
-use crate::suite::vary::{LimitUnit, Mode};
+use crate::suite::definition::vary::{LimitUnit, Mode};
 
 /// Longer timers do not expire within a seed.
 pub(super) const MAX_WAIT_MS: u32 = 4000;

@@ -8,8 +8,8 @@ use super::space::Space;
 use crate::names::serialized_name;
 use crate::spec::interaction::Action as Handling;
 use crate::spec::script::{Action, Shape, Step};
-use crate::suite::model::SubscriptionType;
-use crate::suite::vary::Mode;
+use crate::suite::definition::model::SubscriptionType;
+use crate::suite::definition::vary::Mode;
 use crate::wire::catalog::{self, Needs, RequestKind};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -9,8 +9,8 @@ use super::space::Space;
 use crate::names::BrokerKind;
 use crate::spec::restart::ShutdownMode;
 use crate::spec::script::{Action, Shape, Step};
-use crate::suite::model::SubscriptionType;
-use crate::suite::vary::Mode;
+use crate::suite::definition::model::SubscriptionType;
+use crate::suite::definition::vary::Mode;
 
 /// The seeds up to this one share one broker that stays up, so a short search starts no other.
 const LAST_QUICK_SEED: u64 = 100;

@@ -21,7 +21,7 @@ use crate::effects::formats::{MAX_VALUES, parse_json};
 use crate::effects::rows::{from_fields, is_near_time, spend_leaves};
 use crate::evidence::event::table::{EVENT_COLUMN, Row};
 use crate::evidence::secrets::{is_generated, keep_distinct};
-use crate::suite::endpoint::HEADER_PREFIX;
+use crate::suite::definition::endpoint::HEADER_PREFIX;
 
 /// Parameters and JSON fields are paths inside these.
 pub(super) const COLUMNS: [&str; 5] = ["method", "path", "query", "body", EVENT_COLUMN];

@@ -31,7 +31,7 @@ use super::rows::{MAX_ROWS, clock_columns};
 use crate::checks::state::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::event::table::{Row, Table, TableKind, is_within};
-use crate::suite::endpoint::{EndpointSpec, route_matches, url_placeholder};
+use crate::suite::definition::endpoint::{EndpointSpec, route_matches, url_placeholder};
 
 const MAX_BODY_BYTES: usize = 16 << 20;
 /// Bounds the memory of a table with few, but very wide rows.

@@ -11,7 +11,7 @@ use crate::effects::{EffectSource, Migrator, are_recorded_late};
 use crate::env::EnvError;
 use crate::evidence::event::table::Table;
 use crate::plan::{LeaseKind, Unit};
-use crate::suite::outbox::applications;
+use crate::suite::definition::outbox::applications;
 
 pub(crate) struct PostgresTables<'a> {
     pub unit: &'a Unit,

@@ -8,8 +8,9 @@ use std::sync::LazyLock;
 use super::{CLIENT_CLAUSES, ConformanceProfile, DELIVERY_CLAUSES, MANDATORY_CAPABILITIES};
 use crate::names::{BrokerKind, ServerKind};
 use crate::plan::{Cell, Plan, Request, build, build_with_warnings, profile_scenario_ids};
-use crate::suite::vocabulary::{CAPABILITIES, CLAUSES};
-use crate::suite::{LoadedFiles, load, manifest};
+use crate::suite::definition::manifest;
+use crate::suite::definition::vocabulary::{CAPABILITIES, CLAUSES};
+use crate::suite::{LoadedFiles, load};
 
 const ALL_WORKERS: [&str; 5] = ["go", "java", "node", "python", "rust"];
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::{BROKER_CONTROL, MANUAL, need_of_cell, option_values};
 use crate::plan::server_features::feature_of_group_config;
 use crate::plan::{Plan, Unit};
-use crate::suite::manifest::MissingCapability;
+use crate::suite::definition::manifest::MissingCapability;
 
 /// What a unit needs beyond a classic consumer group.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -19,7 +19,7 @@ fn core_plan() -> Plan {
     let request = Request {
         profile: Some("core".to_owned()),
         sets: vec!["current".to_owned()],
-        manifests: vec![crate::suite::manifest::load(path).unwrap()],
+        manifests: vec![crate::suite::definition::manifest::load(path).unwrap()],
         ..Request::default()
     };
     let plan = crate::plan::build(&crate::suite::load(&["suites"]), &request);
@@ -109,7 +109,7 @@ fn share_plan(prepare: impl FnOnce(&mut Request)) -> Plan {
         filters: vec!["property(share-groups)".to_owned()],
         sets: vec!["current".to_owned()],
         overrides: vec!["kafka=3.9.0".to_owned()],
-        manifests: vec![crate::suite::manifest::load(path).unwrap()],
+        manifests: vec![crate::suite::definition::manifest::load(path).unwrap()],
         ..Request::default()
     };
     prepare(&mut request);

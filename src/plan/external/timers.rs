@@ -11,9 +11,9 @@ use crate::spec::duration::DurationSpec;
 use crate::spec::frame::FrameAction;
 use crate::spec::freeze::FreezeSpec;
 use crate::spec::stall::{StallEnd, StallSpec};
-use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::handler::HandlerAction;
-use crate::suite::waits::compute_waits;
+use crate::suite::definition::effective_scenario::EffectiveScenario;
+use crate::suite::definition::handler::HandlerAction;
+use crate::suite::definition::waits::compute_waits;
 
 /// A saved plan with a longer duration could not be read.
 const LONGEST_MS: u64 = 3_600_000;

@@ -4,9 +4,9 @@
 use std::ops::Range;
 
 use super::{Expr, FLAG, Field, Predicate};
-use crate::suite::pins::compile_glob;
-use crate::suite::problem::{Problem, ProblemDetails, suggest};
-use crate::suite::rule::Rule;
+use crate::suite::definition::pins::compile_glob;
+use crate::suite::loading::problem::{Problem, ProblemDetails, suggest};
+use crate::suite::validation::rule::Rule;
 
 /// Limits the nesting of parentheses and negations, because each level uses the stack.
 const MAX_DEPTH: usize = 64;

@@ -134,7 +134,7 @@ fn expression() -> impl Strategy<Value = Expr> {
     let fields = prop::sample::select(Field::ALL.to_vec());
     let pattern = r"[a-zA-Z0-9@+*?#/._ä-]{1,8}( [a-z]{1,3})?|\[a-c\]|\\\(|\{a,b\}";
     let predicate = (fields, pattern).prop_map(|(field, pattern)| {
-        let glob = crate::suite::pins::compile_glob(&pattern).unwrap();
+        let glob = crate::suite::definition::pins::compile_glob(&pattern).unwrap();
         Expr::Predicate(Predicate { field, pattern, glob, span: 0..0 })
     });
     let leaf = prop_oneof![Just(Expr::All), Just(Expr::None), predicate];

@@ -11,7 +11,7 @@ use crate::names::{BrokerKind, ServerKind};
 use crate::plan::external::{self, BrokerSettings};
 use crate::plan::{Cell, Plan, Request, SubjectMode, Unit, build};
 use crate::spec::script::{Action, CAPABILITY, TOPICS_CAPABILITY};
-use crate::suite::manifest::{self, ClientManifest};
+use crate::suite::definition::manifest::{self, ClientManifest};
 use crate::suite::{LoadedFiles, load};
 
 fn suite() -> LoadedFiles {

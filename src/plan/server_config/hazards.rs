@@ -4,7 +4,7 @@
 use crate::checks::PinSubject;
 use crate::names::BrokerKind;
 use crate::plan::{Cell, KnownIssue, Unit};
-use crate::suite::deviations::DeviationFrequency;
+use crate::suite::definition::deviations::DeviationFrequency;
 
 /// The loss follows from the settings, whatever the version.
 const EVERY_VERSION: &str = ">=0";

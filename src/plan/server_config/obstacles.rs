@@ -1,9 +1,9 @@
 //! Finds a setting of the user's that makes a scenario impossible or too slow.
 
 use crate::plan::Unit;
-use crate::suite::manifest::MissingCapability;
-use crate::suite::model::SubscriptionType;
-use crate::suite::workload::PublishAttribute;
+use crate::suite::definition::manifest::MissingCapability;
+use crate::suite::definition::model::SubscriptionType;
+use crate::suite::definition::workload::PublishAttribute;
 
 /// A scenario's headers and framing take no more than this.
 const MESSAGE_OVERHEAD_BYTES: u64 = 512;

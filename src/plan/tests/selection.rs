@@ -4,7 +4,7 @@
 use std::num::NonZeroU32;
 
 use super::*;
-use crate::suite::repeat::RepeatSpec;
+use crate::suite::definition::repeat::RepeatSpec;
 
 fn ids(plan: &Plan) -> Vec<String> {
     plan.cells.iter().map(|cell| cell.id.clone()).collect()
@@ -165,7 +165,7 @@ fn a_scenario_with_repeat_is_one_cell_with_a_unit_for_each_run() {
     let behaviours = load(&["fixtures/suites/behaviours"]);
     let sets = vec!["current".to_owned()];
     let worker = Path::new("fixtures/workers/rust/worker.yaml");
-    let manifests = vec![crate::suite::manifest::load(worker).unwrap()];
+    let manifests = vec![crate::suite::definition::manifest::load(worker).unwrap()];
     let profile = None;
     // These scenarios are unsupported with this client, so they would have no units.
     let filters = vec!["not id(behaviours/part-of-*) and not id(behaviours/gathered-*)".to_owned()];

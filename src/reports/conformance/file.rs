@@ -10,7 +10,7 @@ use super::standings::{Standing, Standings};
 use super::{Conformance, table_with_rows};
 use crate::names::serialized_name;
 use crate::reports::markdown;
-use crate::suite::parse::{DocumentError, parse_document};
+use crate::suite::loading::parse::{DocumentError, parse_document};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ParseError {

@@ -15,8 +15,8 @@ use crate::reports::conformance::profile_result::ProfileResult;
 use crate::reports::conformance::standings::{Assessment, DURABILITY, Grounds, Standing};
 use crate::reports::conformance::{CONFORMANCE_FILE, Conformance, Implementation};
 use crate::reports::text::{escape_line, escape_short};
-use crate::suite::clause_sources::origin_of;
-use crate::suite::descriptions::{CAPABILITIES, CLAUSES};
+use crate::suite::reference::clause_sources::origin_of;
+use crate::suite::reference::descriptions::{CAPABILITIES, CLAUSES};
 use crate::verdict::RunReport;
 
 pub(crate) const CONFORMANCE_PAGE: &str = "conformance.html";

@@ -8,7 +8,7 @@ use super::questions::yaml_list;
 use super::result::InconclusiveGroup;
 use crate::evidence::event::refusal::{RefusedAddress, UrlVariable};
 use crate::names::setting_names::SettingNames;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 use crate::verdict::CellReport;
 use crate::verdict::refusals::{Obstacle, describe, distinct};
 

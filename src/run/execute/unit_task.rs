@@ -162,7 +162,7 @@ impl UnitTask<'_> {
     async fn run_until_cancelled(
         &self,
         unit: Unit,
-        samples: Result<(), crate::suite::program::SamplesFileError>,
+        samples: Result<(), crate::suite::definition::program::SamplesFileError>,
         membership: Option<Membership>,
     ) -> Result<(), ClassifiedError> {
         samples.map_err(|problem| ClassifiedError {

@@ -21,9 +21,9 @@ use crate::names::message_time::MessageTime;
 use crate::names::{BrokerKind, Position, Properties};
 use crate::plan::Unit;
 use crate::run::workload;
-use crate::suite::program::{SampleMessage, ServiceSpec, fill_placeholders};
-use crate::suite::template::{self, MESSAGE_PLACEHOLDERS};
-use crate::suite::workload::PublishAttribute;
+use crate::suite::definition::program::{SampleMessage, ServiceSpec, fill_placeholders};
+use crate::suite::definition::template::{self, MESSAGE_PLACEHOLDERS};
+use crate::suite::definition::workload::PublishAttribute;
 use crate::wire::EVENT_ID_HEADER;
 use crate::workers::protocol::{ItemAttributes, ItemSchema, WorkItem};
 

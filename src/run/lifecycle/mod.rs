@@ -18,7 +18,7 @@ use crate::evidence::event::table::Table;
 use crate::evidence::event::{Event, SettleStep};
 use crate::faults::target::Target;
 use crate::spec::FaultSpec;
-use crate::suite::model::Phase;
+use crate::suite::definition::model::Phase;
 
 /// The operations on servers and processes that the life cycle puts in order. A step of settling
 /// returns a sentence for the history.

@@ -10,7 +10,7 @@ use crate::evidence::event::table::Table;
 use crate::evidence::event::{FailpointHit, Process};
 use crate::faults::fake::FakeUnit;
 use crate::names::Position;
-use crate::suite::model::WorkerSpec;
+use crate::suite::definition::model::WorkerSpec;
 use crate::wait::PollOutcome;
 
 /// Plays the runtime, a subject and an effect source, and logs their calls with the faults'.

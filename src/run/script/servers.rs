@@ -1,8 +1,8 @@
 //! A script's access to its broker or cluster: its topics, its server steps and the runner's
 //! probes. Every method takes `&self`, so a step can run while the script goes on.
 
-pub(in crate::run) mod cohort;
-pub(in crate::run) mod injector;
+pub(crate) mod cohort;
+pub(crate) mod injector;
 mod topics;
 
 use std::collections::BTreeMap;

@@ -7,7 +7,7 @@ use super::ScriptUnit;
 use super::state::State;
 use crate::names::{BrokerKind, Properties};
 use crate::spec::script::{Action, Script};
-use crate::suite::vocabulary::RECORD_LOCK_SETTING;
+use crate::suite::definition::vocabulary::RECORD_LOCK_SETTING;
 
 const HANG_TIMEOUT: Duration = Duration::from_secs(25);
 /// Clients check their timeouts only periodically, or after the current attempt.

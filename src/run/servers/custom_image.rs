@@ -10,7 +10,7 @@ use crate::env::EnvError;
 use crate::evidence::secrets;
 use crate::names::{EvidenceSource, ServerKind};
 use crate::plan::ServerKey;
-use crate::suite::pins::{ServerImage, is_pin};
+use crate::suite::definition::pins::{ServerImage, is_pin};
 
 /// Why a placeholder in an image's command or variables cannot be filled in.
 #[derive(Debug, thiserror::Error)]

@@ -20,7 +20,7 @@ use crate::env::run_lock::Keep;
 use crate::plan::ServerKey;
 use crate::reports::progress::ProgressEvent;
 use crate::run::node::ImagesByPin;
-use crate::suite::compose::ComposeSpec;
+use crate::suite::definition::compose::ComposeSpec;
 
 /// The `source` of an image that a Compose file names.
 pub(super) const FROM_COMPOSE: &str = "compose";

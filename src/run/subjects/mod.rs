@@ -17,7 +17,7 @@ use crate::evidence::event::{Event, FailpointHit, Process};
 use crate::names::{Position, Role};
 use crate::plan::Unit;
 use crate::process::spawner::ProcessSpec;
-use crate::suite::model::WorkerSpec;
+use crate::suite::definition::model::WorkerSpec;
 use crate::wait::PollOutcome;
 use crate::wire::Frame;
 use crate::workers::live::{LiveWorker, OutputConfig};

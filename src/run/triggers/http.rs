@@ -24,7 +24,7 @@ use crate::run::subjects::service::compose::clients::{self, container_address};
 use crate::run::subjects::service::requests;
 use crate::run::{event_trace, request_trace};
 use crate::spec::FaultSpec;
-use crate::suite::endpoint::{EndpointSpec, url_placeholder};
+use crate::suite::definition::endpoint::{EndpointSpec, url_placeholder};
 
 /// The running endpoints of a unit.
 #[derive(Debug, Default)]

@@ -2,8 +2,8 @@
 //! the second round would only find the orders that the first has closed.
 
 use crate::names::Properties;
-use crate::suite::id_location::{IdLocation, id_range, is_uuid};
-use crate::suite::program::SampleMessage;
+use crate::suite::definition::id_location::{IdLocation, id_range, is_uuid};
+use crate::suite::definition::program::SampleMessage;
 
 /// A prime, so that ids such as 100001 and 200001 do not meet in a later round.
 const STEP: u128 = 100_003;

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::spec::chaos::schedule::SplitMix64;
-use crate::suite::workload::PublishAttribute;
+use crate::suite::definition::workload::PublishAttribute;
 
 /// Beyond the usual `varchar` columns, and the size of an index entry in PostgreSQL.
 const LONG_TEXT_CHARS: usize = 10_000;

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use super::{event_id, event_topics, generate, is_large, topic_of};
 use crate::plan::Unit;
 use crate::spec::interaction::TopicOrder;
-use crate::suite::workload::PublishAttribute;
+use crate::suite::definition::workload::PublishAttribute;
 use crate::workers::protocol::WorkItem;
 
 /// A broker keeps no order across topics. The two serial runs therefore handle one topic after

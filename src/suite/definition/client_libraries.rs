@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::names::BrokerKind;
-use crate::suite::manifest::{ClientManifest, WorkerManifest};
-use crate::suite::options::ClientOptions;
+use crate::suite::definition::manifest::{ClientManifest, WorkerManifest};
+use crate::suite::definition::options::ClientOptions;
 
 /// A client library, merged from every manifest that uses it.
 #[derive(Debug, Clone)]

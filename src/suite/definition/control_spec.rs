@@ -13,12 +13,14 @@ use crate::spec::cut::NetworkFault;
 use crate::spec::duration::DurationSpec;
 use crate::spec::frame::{FrameAction, FrameSpec};
 use crate::spec::stall::StallEnd;
-use crate::suite::handler::HandlerRule;
-use crate::suite::model::{
+use crate::suite::definition::handler::HandlerRule;
+use crate::suite::definition::model::{
     DeadLetterMode, DeadLetterTopology, OnDeadLetterFailure, SubscriptionType,
 };
-use crate::suite::program::ServiceSpec;
-use crate::suite::schema::{CheckName, Id, Keyed, OptionOverride, PatternName, SafeName, Scalar};
+use crate::suite::definition::program::ServiceSpec;
+use crate::suite::reference::schema::{
+    CheckName, Id, Keyed, OptionOverride, PatternName, SafeName, Scalar,
+};
 
 /// A negative control: a deliberate defect that a named check must catch.
 #[derive(Debug, Clone, Deserialize, serde::Serialize, JsonSchema)]

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::checks::{CheckSpec, PinSubject};
 use crate::names::{ServerKind, serialized_name};
-use crate::suite::pins::Globs;
-use crate::suite::schema::{RuleName, Scalar, URL_PATTERN};
+use crate::suite::definition::pins::Globs;
+use crate::suite::reference::schema::{RuleName, Scalar, URL_PATTERN};
 
 /// A file of known deviations, stored with the suites that it applies to.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

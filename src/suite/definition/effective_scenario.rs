@@ -7,8 +7,8 @@ use crate::checks::CheckSpec;
 use crate::names::{BrokerKind, Role};
 use crate::spec::FaultSpec;
 use crate::spec::withhold::WithheldResource;
-use crate::suite::control_spec::{ControlOverrides, FaultOverrides, WorkerOverrides};
-use crate::suite::model::{ResourcePresence, Scenario, Topology, WorkerSpec};
+use crate::suite::definition::control_spec::{ControlOverrides, FaultOverrides, WorkerOverrides};
+use crate::suite::definition::model::{ResourcePresence, Scenario, Topology, WorkerSpec};
 
 /// The parts of a scenario that can differ between its units.
 #[derive(Debug, Clone, PartialEq)]

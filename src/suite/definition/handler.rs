@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::names::{BrokerKind, EventSet};
 use crate::spec::duration::DurationSpec;
-use crate::suite::model::Workload;
+use crate::suite::definition::model::Workload;
 
 /// The most events in a workload. Validation reports a larger one, so other code ignores the rest.
 pub(crate) const MAX_WORKLOAD_EVENTS: u32 = 9_999_999;

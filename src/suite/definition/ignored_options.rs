@@ -2,8 +2,8 @@
 //! Released suites use them, so they cause a warning and are removed from the plan.
 
 use crate::names::{BrokerKind, Role};
-use crate::suite::manifest::ClientManifest;
-use crate::suite::options::AllowedValues;
+use crate::suite::definition::manifest::ClientManifest;
+use crate::suite::definition::options::AllowedValues;
 
 #[derive(Clone, Copy)]
 enum Side {

@@ -13,17 +13,20 @@ use super::variant::version_placeholder;
 use super::vary::{self, VarySpec};
 use crate::names::{BrokerKind, Role};
 use crate::spec::version::Version;
-use crate::suite::options::ClientOptions;
-use crate::suite::pins::version_problem;
-use crate::suite::problem::{Problem, ProblemDetails, suggest};
-use crate::suite::rule::Rule;
-use crate::suite::schema::{CapabilityName, Keyed, PatternName, SafeName, Scalar, URL_PATTERN};
-use crate::suite::validation::location::Location;
-use crate::suite::vocabulary::{
+use crate::suite::definition::options::ClientOptions;
+use crate::suite::definition::pins::version_problem;
+use crate::suite::definition::vocabulary::{
     CAPABILITIES, OPTIONAL_PATTERNS, capability_applies_to, is_image_reference, is_safe_name,
     is_url,
 };
-use crate::suite::{ParsedFile, load_source, parse};
+use crate::suite::loading::parse;
+use crate::suite::loading::problem::{Problem, ProblemDetails, suggest};
+use crate::suite::reference::schema::{
+    CapabilityName, Keyed, PatternName, SafeName, Scalar, URL_PATTERN,
+};
+use crate::suite::validation::location::Location;
+use crate::suite::validation::rule::Rule;
+use crate::suite::{ParsedFile, load_source};
 
 const MAX_OTHER_VERSIONS: usize = 50;
 

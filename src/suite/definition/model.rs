@@ -11,18 +11,18 @@ use crate::checks::CheckSpec;
 use crate::names::{BrokerKind, Level, Role, TopicRole};
 use crate::spec::FaultSpec;
 use crate::spec::swap::UpgradeSide;
-use crate::suite::control_spec::ControlSpec;
-use crate::suite::deviations::{ScenarioDeviationSpec, VersionSpecificChecks};
-use crate::suite::expand::{Combination, FragmentsFile};
-use crate::suite::handler::{EventSelector, HandlerAction, HandlerRule};
-use crate::suite::program::ServiceSpec;
-use crate::suite::repeat::RepeatSpec;
-use crate::suite::schema::{
+use crate::suite::definition::control_spec::ControlSpec;
+use crate::suite::definition::deviations::{ScenarioDeviationSpec, VersionSpecificChecks};
+use crate::suite::definition::handler::{EventSelector, HandlerAction, HandlerRule};
+use crate::suite::definition::program::ServiceSpec;
+use crate::suite::definition::repeat::RepeatSpec;
+use crate::suite::definition::vocabulary::{RECORD_LOCK_SETTING, STANDALONE_ZOOKEEPER};
+pub use crate::suite::definition::workload::{RepeatPayload, RepeatPublish, Workload};
+pub(crate) use crate::suite::definition::workload_subset::WorkloadSubset;
+use crate::suite::loading::expand::{Combination, FragmentsFile};
+use crate::suite::reference::schema::{
     CapabilityName, ClauseId, Id, Keyed, OptionOverride, PatternName, SafeName, Scalar, ScenarioId,
 };
-use crate::suite::vocabulary::{RECORD_LOCK_SETTING, STANDALONE_ZOOKEEPER};
-pub use crate::suite::workload::{RepeatPayload, RepeatPublish, Workload};
-pub(crate) use crate::suite::workload_subset::WorkloadSubset;
 
 /// A suite file: scenarios that test one property.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::names::{BrokerKind, Role};
-use crate::suite::schema::Scalar;
+use crate::suite::reference::schema::Scalar;
 
 /// Marks an option as being for the producer that a Kafka consumer publishes with.
 const PRODUCER_PREFIX: &str = "producer.";

@@ -1,7 +1,7 @@
 //! Resolves which application's outbox a worker writes to or relays.
 
 use crate::names::Role;
-use crate::suite::model::WorkerSpec;
+use crate::suite::definition::model::WorkerSpec;
 
 /// The names of the workers in the application role. Each has its own outbox.
 pub(crate) fn applications<'a>(

@@ -13,12 +13,12 @@ use super::server_pin;
 use crate::names::{Level, ServerKind};
 use crate::spec::swap::ServerUpgradePath;
 use crate::spec::version::Version;
-use crate::suite::problem::Problem;
-use crate::suite::rule::Rule;
-use crate::suite::schema::{Id, Keyed, SafeName, ServerPin};
-use crate::suite::source::SourceFile;
+use crate::suite::definition::vocabulary::is_safe_name;
+use crate::suite::loading::problem::Problem;
+use crate::suite::loading::source::SourceFile;
+use crate::suite::reference::schema::{Id, Keyed, SafeName, ServerPin};
 use crate::suite::validation::location::Location;
-use crate::suite::vocabulary::is_safe_name;
+use crate::suite::validation::rule::Rule;
 
 /// A pins file: named sets of versions that are tested together.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

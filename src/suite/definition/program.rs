@@ -14,7 +14,7 @@ use super::deployment::Deployment;
 use super::endpoint::EndpointSpec;
 use super::id_location::IdLocation;
 use super::pipeline::Subscription;
-use crate::suite::schema::Scalar;
+use crate::suite::reference::schema::Scalar;
 use crate::user_file::{self, FileKind};
 
 /// An unmodified (black-box) consumer, producer, redriver or outbox relay. It does not use the

@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::suite::manifest::{ClientManifest, MissingCapability};
-use crate::suite::pins::is_pin;
-use crate::suite::problem::{Problem, ProblemDetails, suggest};
-use crate::suite::rule::Rule;
-use crate::suite::schema::{CapabilityName, SafeName, URL_PATTERN};
+use crate::suite::definition::manifest::{ClientManifest, MissingCapability};
+use crate::suite::definition::pins::is_pin;
+use crate::suite::definition::version_range::VersionRange;
+use crate::suite::definition::vocabulary::{is_safe_name, is_url};
+use crate::suite::loading::problem::{Problem, ProblemDetails, suggest};
+use crate::suite::reference::schema::{CapabilityName, SafeName, URL_PATTERN};
 use crate::suite::validation::location::Location;
-use crate::suite::version_range::VersionRange;
-use crate::suite::vocabulary::{is_safe_name, is_url};
+use crate::suite::validation::rule::Rule;
 
 /// The releases of a client library that can be pinned without being listed in `others`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use crate::names::ServerKind;
 use crate::names::syntax::is_image_reference;
 use crate::spec::version::Version;
-use crate::suite::pins::is_pin;
-use crate::suite::problem::Problem;
-use crate::suite::rule::Rule;
+use crate::suite::definition::pins::is_pin;
+use crate::suite::loading::problem::Problem;
 use crate::suite::validation::location::Location;
+use crate::suite::validation::rule::Rule;
 
 /// The image for one version of a server. Omitted keys have the values of the upstream image.
 #[derive(

@@ -3,8 +3,8 @@
 
 use crate::names::ServerKind;
 use crate::names::syntax::is_image_reference;
-use crate::suite::pins::is_pin;
-use crate::suite::version_range::{RangeCoverage, VersionRange};
+use crate::suite::definition::pins::is_pin;
+use crate::suite::definition::version_range::{RangeCoverage, VersionRange};
 
 pub(crate) const IMAGE_HELP: &str =
     "write `IMAGE:VERSION` with an optional `@sha256:…`, or `VERSION=IMAGE` for any other tag";

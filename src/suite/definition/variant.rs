@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::names::BrokerKind;
-use crate::suite::manifest::{ClientManifest, ClientReleases, OtherVersion, WorkerManifest};
-use crate::suite::problem::closest_match;
+use crate::suite::definition::manifest::{
+    ClientManifest, ClientReleases, OtherVersion, WorkerManifest,
+};
+use crate::suite::loading::problem::closest_match;
 
 pub(super) fn version_placeholder(client: &ClientManifest) -> String {
     format!("{{{}.version}}", client.library)
@@ -150,7 +152,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::suite::manifest;
+    use crate::suite::definition::manifest;
 
     #[test]
     fn each_client_version_gets_its_own_manifest() {

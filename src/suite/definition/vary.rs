@@ -10,12 +10,12 @@ use serde::Deserialize;
 pub(crate) use self::order::Order;
 use crate::names::{BrokerKind, Role};
 use crate::spec::script::Action;
-use crate::suite::manifest::ClientManifest;
-use crate::suite::problem::{MAX_PROBLEMS, Problem, ProblemDetails, suggest};
-use crate::suite::rule::Rule;
-use crate::suite::schema::{CapabilityName, Scalar};
-use crate::suite::source::{SourceFile, YamlPath};
-use crate::suite::vocabulary::{CAPABILITIES, capability_applies_to};
+use crate::suite::definition::manifest::ClientManifest;
+use crate::suite::definition::vocabulary::{CAPABILITIES, capability_applies_to};
+use crate::suite::loading::problem::{MAX_PROBLEMS, Problem, ProblemDetails, suggest};
+use crate::suite::loading::source::{SourceFile, YamlPath};
+use crate::suite::reference::schema::{CapabilityName, Scalar};
+use crate::suite::validation::rule::Rule;
 
 const VALUE_HELP: &str =
     "write a constant, alternatives such as `lz4 | zstd`, or a range such as `1..100 messages`";
@@ -214,7 +214,7 @@ pub(super) fn validate(
 /// Parses a YAML file of a user's client options. The error is only a line number, if the parser
 /// has one, because its message could quote a credential.
 pub(crate) fn parse_settings(text: &str) -> Result<serde_json::Value, Option<u64>> {
-    crate::suite::parse::from_yaml(text)
+    crate::suite::loading::parse::from_yaml(text)
         .map_err(|error| error.location().map(|location| location.line()))
 }
 
@@ -326,7 +326,7 @@ impl Validator<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::suite::manifest;
+    use crate::suite::definition::manifest;
 
     /// The section under test is on line 12.
     const MANIFEST: &str = "kind: worker

@@ -6,7 +6,7 @@ use crate::names::syntax::MAX_NAME_LENGTH;
 pub(crate) use crate::names::syntax::{is_image_reference, is_safe_name};
 use crate::names::{BrokerKind, EventSet, Role};
 use crate::spec::script;
-use crate::suite::model::SubscriptionType;
+use crate::suite::definition::model::SubscriptionType;
 
 /// The consumer pattern that uses no database, and so is not given one.
 pub(crate) const PATTERN_WITHOUT_DATABASE: &str = "announce-without-effect";

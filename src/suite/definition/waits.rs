@@ -11,12 +11,12 @@ use crate::spec::kill::{AfterKill, KillSpec};
 use crate::spec::restart::RestartSpec;
 use crate::spec::script::Script;
 use crate::spec::stall::{StallEnd, StallSpec};
-use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::handler::{HandlerAction, HandlerRule, first_rule_per_event};
-use crate::suite::lint::MAX_HANDLER_RULES;
-use crate::suite::model::{Phase, PhaseEndCondition, Topology, WorkerSpec, Workload};
-use crate::suite::program::DEFAULT_PUBLISH_TIMEOUT_S;
-use crate::suite::vocabulary::{RECORD_LOCK_SETTING, ack_timeout_option};
+use crate::suite::definition::effective_scenario::EffectiveScenario;
+use crate::suite::definition::handler::{HandlerAction, HandlerRule, first_rule_per_event};
+use crate::suite::definition::model::{Phase, PhaseEndCondition, Topology, WorkerSpec, Workload};
+use crate::suite::definition::program::DEFAULT_PUBLISH_TIMEOUT_S;
+use crate::suite::definition::vocabulary::{RECORD_LOCK_SETTING, ack_timeout_option};
+use crate::suite::validation::lint::MAX_HANDLER_RULES;
 
 /// A wait that a configured timer forces.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::spec::script::Script;
-use crate::suite::handler::EventSelector;
+use crate::suite::definition::handler::EventSelector;
 
 /// The events to publish.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]

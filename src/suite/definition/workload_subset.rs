@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::suite::handler::{EventSelector, MAX_WORKLOAD_EVENTS};
-use crate::suite::workload::Workload;
+use crate::suite::definition::handler::{EventSelector, MAX_WORKLOAD_EVENTS};
+use crate::suite::definition::workload::Workload;
 
 /// A subset of the workload.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]

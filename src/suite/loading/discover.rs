@@ -5,8 +5,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::load::{display_path, unreadable};
-use crate::suite::problem::{Problem, ProblemDetails};
-use crate::suite::rule::Rule;
+use crate::suite::loading::problem::{Problem, ProblemDetails};
+use crate::suite::validation::rule::Rule;
 
 /// Maximum directory depth below a given path.
 const MAX_DEPTH: usize = 16;

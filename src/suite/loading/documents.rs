@@ -1,7 +1,7 @@
 //! Splits a file into YAML documents, and recognises the documents of other tools.
 
 use super::load::KINDS;
-use crate::suite::problem::closest_match;
+use crate::suite::loading::problem::closest_match;
 
 /// Maximum sum of the line numbers at which the documents of a file start.
 pub(super) const MAX_PADDING: usize = 1_000_000;

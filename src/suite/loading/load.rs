@@ -11,14 +11,15 @@ use super::discover::{self, FoundPath, Search, canonical_path, nearest_pins};
 use super::documents::{self, MAX_PADDING};
 use super::option_values::respell_options;
 use super::service_file;
-use crate::suite::expand::{
+use crate::suite::definition::model::SuiteFile;
+use crate::suite::loading::expand::{
     self, ExpandedSuite, FileLocation, IncludeCache, MappedText, RawDocument,
 };
-use crate::suite::model::SuiteFile;
-use crate::suite::problem::{Problem, ProblemDetails, suggest};
-use crate::suite::rule::Rule;
-use crate::suite::source::{SourceFile, YamlPath};
-use crate::suite::{FragmentsText, LoadedFiles, ParsedFile, parse};
+use crate::suite::loading::parse;
+use crate::suite::loading::problem::{Problem, ProblemDetails, suggest};
+use crate::suite::loading::source::{SourceFile, YamlPath};
+use crate::suite::validation::rule::Rule;
+use crate::suite::{FragmentsText, LoadedFiles, ParsedFile};
 use crate::user_file::{self, FileKind, ReadProblem};
 
 pub(super) const KINDS: &[&str] =

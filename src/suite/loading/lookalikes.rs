@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use crate::suite::program_placeholders;
+use crate::suite::definition::program_placeholders;
 
 /// The name of a character, and how to fix it.
 fn describe(character: char) -> Option<(&'static str, &'static str)> {

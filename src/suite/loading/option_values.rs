@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use super::notation;
 use crate::names::{BrokerKind, Role};
 use crate::spec::script::Script;
-use crate::suite::client_libraries::ClientLibraries;
-use crate::suite::options::ClientOptions;
-use crate::suite::{LoadedFiles, options};
+use crate::suite::LoadedFiles;
+use crate::suite::definition::client_libraries::ClientLibraries;
+use crate::suite::definition::options;
+use crate::suite::definition::options::ClientOptions;
 
 /// Replaces each value that no known client accepts with an equivalent that one does. Also
 /// converts the booleans and durations in the settings of topologies and negative controls.

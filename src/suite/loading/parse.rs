@@ -13,11 +13,11 @@ use super::recovery::Recovery;
 use crate::erased::Erased;
 use crate::evidence::secrets::SourceLine;
 use crate::spec::duration::DurationSpec;
-use crate::suite::expand::MappedText;
-use crate::suite::keywords::{self, Presence};
-use crate::suite::problem::{Problem, ProblemDetails, closest_match, suggest};
-use crate::suite::rule::Rule;
-use crate::suite::source::{Enclosing, IncompleteMapping, SourceFile, YamlPath, span};
+use crate::suite::loading::expand::MappedText;
+use crate::suite::loading::problem::{Problem, ProblemDetails, closest_match, suggest};
+use crate::suite::loading::source::{Enclosing, IncompleteMapping, SourceFile, YamlPath, span};
+use crate::suite::reference::keywords::{self, Presence};
+use crate::suite::validation::rule::Rule;
 
 /// The nodes that the aliases of one file may expand to, over all combinations of its matrices.
 const MAX_ALIASED_NODES: usize = 45_000;

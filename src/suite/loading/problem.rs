@@ -8,8 +8,8 @@ use annotate_snippets::{AnnotationKind, Group, Level, Origin, Renderer, Snippet,
 use serde::Serialize;
 
 use crate::evidence::secrets::SourceLine;
-use crate::suite::rule::{Rule, Severity};
-use crate::suite::source::is_unprintable;
+use crate::suite::loading::source::is_unprintable;
+use crate::suite::validation::rule::{Rule, Severity};
 
 /// An error or a warning in a file or an expression. An error prevents the run.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use crate::suite::source::{Entry, SourceFile};
+use crate::suite::loading::source::{Entry, SourceFile};
 
 /// Per file. Further errors are reported once the first ones are fixed.
 const MAX_REMOVALS: usize = 25;
@@ -122,7 +122,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::suite::parse::deserialize_source;
+    use crate::suite::loading::parse::deserialize_source;
 
     fn without(text: &str, key: &str) -> String {
         let source = SourceFile::new("f".into(), "f".into(), text.into()).unwrap();

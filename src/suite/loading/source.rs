@@ -16,10 +16,10 @@ use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::Spanned;
 pub(crate) use untyped::YamlValue;
 
-use crate::suite::expand::MappedText;
-use crate::suite::parse;
-use crate::suite::problem::{MAX_PROBLEMS, Problem, ProblemDetails, too_many_problems};
-use crate::suite::rule::Rule;
+use crate::suite::loading::expand::MappedText;
+use crate::suite::loading::parse;
+use crate::suite::loading::problem::{MAX_PROBLEMS, Problem, ProblemDetails, too_many_problems};
+use crate::suite::validation::rule::Rule;
 
 /// The text of a YAML file, with the position of every key and value.
 #[derive(Debug, Clone)]

@@ -39,7 +39,7 @@ pub(crate) fn origin_of(clause: &str) -> Origin {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::suite::vocabulary::CLAUSES;
+    use crate::suite::definition::vocabulary::CLAUSES;
 
     #[test]
     fn every_clause_has_a_kind_and_every_document_an_address() {

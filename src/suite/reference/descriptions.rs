@@ -266,7 +266,7 @@ pub(crate) const PATTERNS: &[(&str, &str)] = &[
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::suite::vocabulary;
+    use crate::suite::definition::vocabulary;
 
     fn names<T>(table: &[(&'static str, T)]) -> Vec<&'static str> {
         table.iter().map(|(name, _)| *name).collect()

@@ -7,8 +7,8 @@ use std::sync::LazyLock;
 use serde_json::Value;
 
 use crate::checks::AlwaysOn;
-use crate::suite::schema::{FileKind, expanded_schema, free_key_schemas, resolve_ref};
-use crate::suite::source::YamlStep;
+use crate::suite::loading::source::YamlStep;
+use crate::suite::reference::schema::{FileKind, expanded_schema, free_key_schemas, resolve_ref};
 
 /// One meaning of a key or a keyword value.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -11,13 +11,13 @@ use serde_json::{Map, Value, json};
 use crate::checks::{AlwaysOn, CheckSpec};
 use crate::names::ID_PATTERN;
 pub(crate) use crate::spec::scalar::Scalar;
-use crate::suite::descriptions::{CAPABILITIES, CLAUSES, PATTERNS, PROMISES};
-use crate::suite::deviations::DeviationsFile;
-use crate::suite::expand::FragmentsFile;
+use crate::suite::definition::deviations::DeviationsFile;
+use crate::suite::definition::manifest::WorkerManifest;
+use crate::suite::definition::model::SuiteFile;
+use crate::suite::definition::pins::{PinsFile, ProfileFile};
 use crate::suite::loading::defaults::DEFAULTED_KEYS;
-use crate::suite::manifest::WorkerManifest;
-use crate::suite::model::SuiteFile;
-use crate::suite::pins::{PinsFile, ProfileFile};
+use crate::suite::loading::expand::FragmentsFile;
+use crate::suite::reference::descriptions::{CAPABILITIES, CLAUSES, PATTERNS, PROMISES};
 
 /// For schemas only. Validation uses `vocabulary::is_url`.
 pub(crate) const URL_PATTERN: &str = r"^https?://\S+$";

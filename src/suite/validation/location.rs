@@ -1,11 +1,11 @@
 //! A key or value in a YAML file, at which a problem can be reported.
 
 use crate::suite::LoadedFiles;
-use crate::suite::model::Scenario;
-use crate::suite::problem::Problem;
-use crate::suite::rule::Rule;
-use crate::suite::source::{SourceFile, YamlPath};
-use crate::suite::vocabulary::{ID_HELP, is_id};
+use crate::suite::definition::model::Scenario;
+use crate::suite::definition::vocabulary::{ID_HELP, is_id};
+use crate::suite::loading::problem::Problem;
+use crate::suite::loading::source::{SourceFile, YamlPath};
+use crate::suite::validation::rule::Rule;
 
 #[derive(Clone)]
 pub(crate) struct Location<'a> {

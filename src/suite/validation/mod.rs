@@ -4,5 +4,5 @@ pub(super) mod lint;
 pub(super) mod location;
 pub(crate) mod rule;
 pub(crate) mod unsupported;
-pub(super) mod validate;
+pub(crate) mod validate;
 pub(super) mod validator;

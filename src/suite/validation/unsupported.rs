@@ -5,8 +5,8 @@ use crate::checks::CheckSpec;
 use crate::checks::order::OrderBy;
 use crate::names::Role;
 use crate::spec::{FaultSpec, skew};
-use crate::suite::manifest::MissingCapability;
-use crate::suite::model::Scenario;
+use crate::suite::definition::manifest::MissingCapability;
+use crate::suite::definition::model::Scenario;
 
 const FAULTS_DOC: &str = "docs/suites/faults.md";
 const WORKERS_DOC: &str = "docs/conformance/workers.md";

@@ -8,13 +8,13 @@ use super::location::Location;
 use crate::checks::CheckSpec;
 use crate::names::{BrokerKind, Role};
 use crate::spec::FaultSpec;
-use crate::suite::client_libraries::ClientLibraries;
-use crate::suite::model::{Phase, Scenario, WorkerSpec};
-use crate::suite::problem::{Problem, ProblemDetails, suggest};
-use crate::suite::program::ServiceSpec;
-use crate::suite::rule::Rule;
-use crate::suite::source::{SourceFile, YamlPath};
-use crate::suite::vocabulary::ack_timeout_option;
+use crate::suite::definition::client_libraries::ClientLibraries;
+use crate::suite::definition::model::{Phase, Scenario, WorkerSpec};
+use crate::suite::definition::program::ServiceSpec;
+use crate::suite::definition::vocabulary::ack_timeout_option;
+use crate::suite::loading::problem::{Problem, ProblemDetails, suggest};
+use crate::suite::loading::source::{SourceFile, YamlPath};
+use crate::suite::validation::rule::Rule;
 
 pub(super) struct Validator<'a> {
     pub(super) source: &'a SourceFile,

@@ -13,7 +13,7 @@ use crate::evidence::event::{ContainerState, FaultStage};
 use crate::names::ServerKind;
 use crate::spec::FaultSpec;
 use crate::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome};
-use crate::suite::server_pin;
+use crate::suite::definition::server_pin;
 
 pub(super) fn confirm(
     spec: &SwapSpec,

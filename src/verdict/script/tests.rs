@@ -10,7 +10,8 @@ use super::*;
 use crate::names::event_id::event_id;
 use crate::plan::{Request, build};
 use crate::spec::script::CAPABILITY;
-use crate::suite::{load, manifest};
+use crate::suite::definition::manifest;
+use crate::suite::load;
 
 /// The shared negative control on Kafka.
 fn control_unit() -> Unit {

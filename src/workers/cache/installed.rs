@@ -6,7 +6,7 @@ use std::process::{ExitStatus, Stdio};
 use crate::env::EnvError;
 use crate::env::checkout::embedded;
 use crate::process::tool;
-use crate::suite::manifest::{self, WorkerManifest};
+use crate::suite::definition::manifest::{self, WorkerManifest};
 use crate::workers::build::inputs_hash;
 
 const EXECUTABLE: &str = "ackproof-worker";

@@ -13,7 +13,7 @@ use crate::env::EnvError;
 use crate::evidence::event::Exit;
 use crate::names::BrokerKind;
 use crate::process::spawner::{ProcessSpec, Spawner};
-use crate::suite::manifest::WorkerManifest;
+use crate::suite::definition::manifest::WorkerManifest;
 use crate::workers::protocol::{FromWorker, LoadedClient, PROTOCOL_VERSION};
 
 /// The exit code for an invalid or unsupported request (section 1 of the protocol).

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::mismatch::{MAX_DEPTH, Mismatch};
-use crate::suite::parse::DocumentError;
+use crate::suite::loading::parse::DocumentError;
 use crate::user_file::ReadProblem;
 
 const FOLDER_ADVICE: &str = "pass its folder as a further message schema";

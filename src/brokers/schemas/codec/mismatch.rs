@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use crate::suite::problem::suggest;
+use crate::suite::loading::problem::suggest;
 
 /// Stands for the key of a map, which is data.
 pub(super) const ANY_KEY: &str = "*";

@@ -8,7 +8,7 @@ use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
 use crate::drivers::draft::repository::{Repository, read};
-use crate::suite::parse::parse_document;
+use crate::suite::loading::parse::parse_document;
 use crate::user_file::real_path;
 
 /// Ends a cycle of references.

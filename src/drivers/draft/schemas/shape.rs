@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::drivers::draft::names::{has_word, words};
-use crate::suite::template::{escape, has_event_id};
+use crate::suite::definition::template::{escape, has_event_id};
 
 pub(super) const TIMESTAMP: &str = "2025-01-01T00:00:00Z";
 /// A field with one of these in its name refers to something that several events share.

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::{Content, Message};
-pub(crate) use crate::suite::id_location::{IdLocation, is_uuid};
-use crate::suite::id_location::{id_range, is_integer};
-use crate::suite::template::has_event_id;
+pub(crate) use crate::suite::definition::id_location::{IdLocation, is_uuid};
+use crate::suite::definition::id_location::{id_range, is_integer};
+use crate::suite::definition::template::has_event_id;
 
 const UUID_LENGTH: usize = 36;
 

@@ -18,8 +18,8 @@ use crate::effects::postgres::migrations::paths_in;
 use crate::plan::trial::{FAULT_FREE, Renewed, Trial};
 use crate::plan::{Cell, Plan, Unit};
 use crate::reports::service::comparison::needs_both_versions;
-use crate::suite::deployment::Deployment;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::deployment::Deployment;
+use crate::suite::definition::program::ServiceSpec;
 
 /// How the old version differs from the service under test. Both get the same messages.
 #[derive(Debug, Clone, Default)]

@@ -2,7 +2,7 @@
 
 use crate::names::Role;
 use crate::plan::Unit;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 const GENERATED_TOPIC: &str = "{topic}";
 const GENERATED_GROUP: &str = "{group}";

@@ -5,7 +5,7 @@ use super::usage::Usage;
 use crate::drivers::service::description::Service;
 use crate::evidence::event::names::ReadTopic;
 use crate::reports::text::escape_line;
-use crate::suite::pipeline::Subscription;
+use crate::suite::definition::pipeline::Subscription;
 
 /// Returns whether a service has a new subscription.
 pub(super) fn learn(service: &mut Service, usage: &Usage, rules: &Rules) -> bool {

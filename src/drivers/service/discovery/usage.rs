@@ -10,7 +10,7 @@ use crate::evidence::event::table::TableKind;
 use crate::names::unique_names::split_around;
 use crate::names::{BrokerKind, Role};
 use crate::plan::Unit;
-use crate::suite::program::{fill_placeholders, is_topic_name};
+use crate::suite::definition::program::{fill_placeholders, is_topic_name};
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Usage {

@@ -8,7 +8,7 @@ use crate::drivers::service::description::{REDRIVER, Service};
 use crate::drivers::service::pipeline::Intake;
 use crate::names::BrokerKind;
 use crate::names::interaction::{Dependency, Interaction, Operation};
-use crate::suite::program::SampleMessage;
+use crate::suite::definition::program::SampleMessage;
 
 const NO_GROUP: &str = "the service has no group or subscription";
 

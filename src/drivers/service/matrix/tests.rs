@@ -15,7 +15,7 @@ use crate::names::interaction::Operation::{self, Acknowledge, Commit, Deliver, R
 use crate::plan::shard::Shard;
 use crate::spec::chaos::schedule::SplitMix64;
 use crate::spec::interaction::Action;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 pub(in crate::drivers::service) fn service(has_roles: bool) -> Service {
     let role = has_roles.then(ServiceSpec::default);

@@ -17,10 +17,10 @@ use crate::run::feed::inputs::with_typical_values;
 use crate::run::workload::fields;
 use crate::spec::FaultSpec;
 use crate::spec::interaction::InteractionFault;
-use crate::suite::handler::EventSelector;
-use crate::suite::model::PhaseEndCondition;
-use crate::suite::program::sample_for_event;
-use crate::suite::workload::{AttributeRule, PublishAttribute, RawPayload};
+use crate::suite::definition::handler::EventSelector;
+use crate::suite::definition::model::PhaseEndCondition;
+use crate::suite::definition::program::sample_for_event;
+use crate::suite::definition::workload::{AttributeRule, PublishAttribute, RawPayload};
 
 pub(in crate::drivers::service) const MALFORMED: &str = "malformed";
 pub(in crate::drivers::service) const FILTERED_KILLED: &str = "filtered-killed";

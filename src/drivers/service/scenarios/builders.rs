@@ -5,9 +5,9 @@ use crate::drivers::generated::scenario::{FLOW, KEYS, Limits, PRODUCER, Scenario
 use crate::names::{EventSet, Level};
 use crate::spec::FaultSpec;
 use crate::spec::withhold::{WithheldResource, WithholdSpec};
-use crate::suite::control_spec::Defect;
-use crate::suite::model::{PhaseEndCondition, WorkerSpec, WorkloadSubset};
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::control_spec::Defect;
+use crate::suite::definition::model::{PhaseEndCondition, WorkerSpec, WorkloadSubset};
+use crate::suite::definition::program::ServiceSpec;
 
 pub(super) const FAULT_ID: &str = "fault";
 const PARTITIONS: u32 = 3;

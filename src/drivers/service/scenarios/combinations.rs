@@ -329,7 +329,7 @@ mod tests {
     use crate::drivers::service::pipeline::Member;
     use crate::drivers::service::steps::Step;
     use crate::names::interaction::Interaction;
-    use crate::suite::program::ServiceSpec;
+    use crate::suite::definition::program::ServiceSpec;
 
     /// The default scenarios that publish a later event before their kill, if the consumer first
     /// publishes each event to `{topic}-work`.

@@ -8,7 +8,7 @@ use crate::names::TopicRole;
 use crate::spec::FaultSpec;
 use crate::spec::admin::{AdminAction, AdminSpec};
 use crate::spec::republish::RepublishSpec;
-use crate::suite::model::{PhaseEndCondition, RepeatPayload, RepeatPublish};
+use crate::suite::definition::model::{PhaseEndCondition, RepeatPayload, RepeatPublish};
 
 impl Scenarios<'_> {
     pub(super) fn published_twice(&self) -> Scenario {

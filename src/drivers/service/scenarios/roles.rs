@@ -8,8 +8,8 @@ use crate::drivers::generated::scenario::{
 use crate::drivers::service::description::REDRIVER;
 use crate::names::Role;
 use crate::spec::withhold::WithheldResource;
-use crate::suite::handler::{EventSelector, HandlerAction};
-use crate::suite::model::{PhaseEndCondition, ResourcePresence, WorkerSpec};
+use crate::suite::definition::handler::{EventSelector, HandlerAction};
+use crate::suite::definition::model::{PhaseEndCondition, ResourcePresence, WorkerSpec};
 
 pub(in crate::drivers::service) const MISSING_DLQ: &str = "missing-dlq";
 pub(in crate::drivers::service) const PLAIN_REDRIVE: &str = "redrive-fault-free";

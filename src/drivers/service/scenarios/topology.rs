@@ -17,7 +17,7 @@ use crate::spec::frame::{FrameSelector, FrameTrigger};
 use crate::spec::handover::HandoverSpec;
 use crate::spec::restart::{RestartSpec, RestartTarget, Takedown};
 use crate::spec::rolling_restart::RollingRestartSpec;
-use crate::suite::model::PhaseEndCondition;
+use crate::suite::definition::model::PhaseEndCondition;
 
 /// Longer than the 3 s for which a killed broker's session lasts. A transaction that is aborted
 /// before then can lose its markers (docs/findings.md), which stalls a correct service.

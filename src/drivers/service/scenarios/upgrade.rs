@@ -10,7 +10,7 @@ use crate::reports::service::comparison::{
     SAME_RESULTS,
 };
 use crate::spec::FaultSpec;
-use crate::suite::deployment::Direction;
+use crate::suite::definition::deployment::Direction;
 
 const ROLLING_RESTARTS: [(&str, Direction, &str); 2] = [
     (ROLLING_UPGRADE, Direction::Upgrade, "New instances replace old ones under traffic"),

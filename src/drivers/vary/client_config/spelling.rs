@@ -1,7 +1,7 @@
 //! Translates the names and units of Spring Boot and of Pulsar's clients into a worker's.
 
 use super::fold;
-use crate::suite::problem::closest_match;
+use crate::suite::loading::problem::closest_match;
 
 const SPRING_NAMES: &[(&str, &str)] = &[
     ("auto-commit-interval", "auto.commit.interval.ms"),

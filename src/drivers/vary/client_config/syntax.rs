@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::ConfigError;
 use crate::evidence::secrets::is_secret_name;
 use crate::names::properties::{BLANKS, Entry};
-use crate::suite::vary::parse_settings;
+use crate::suite::definition::vary::parse_settings;
 
 /// Nested keys are joined with dots, and the items of a list with commas.
 pub(super) fn yaml(text: &str) -> Result<Vec<Entry>, ConfigError> {

@@ -5,7 +5,7 @@ use crate::drivers::vary::generate::{
     self,
     tests::{kafka_client, kafka_space},
 };
-use crate::suite::model::SubscriptionType;
+use crate::suite::definition::model::SubscriptionType;
 
 fn load(name: &str, content: impl AsRef<[u8]>) -> Result<ClientConfig, ConfigError> {
     let dir = tempfile::tempdir().expect("a directory");

@@ -6,7 +6,7 @@ use crate::drivers::vary::random::Random;
 use crate::drivers::vary::space::{LimitRange, Space};
 use crate::drivers::vary::swarm::{Limit, Owner};
 use crate::drivers::vary::world::{Pattern, World};
-use crate::suite::vary::{Choice, Feature, LimitUnit};
+use crate::suite::definition::vary::{Choice, Feature, LimitUnit};
 
 /// Each seed turns on a feature with one of these chances, in percent. Conflicts leave about half
 /// of the features on. The dense seeds make several given features meet far more often than a fixed

@@ -8,7 +8,7 @@ use crate::drivers::vary::seeds::BLOCK_SIZE;
 use crate::drivers::vary::traits::{self, Trait};
 use crate::spec::interaction::Action as Handling;
 use crate::spec::script::{Action, Step};
-use crate::suite::model::SubscriptionType;
+use crate::suite::definition::model::SubscriptionType;
 
 fn sample(space: &Space) -> Vec<Case> {
     (1..=5000).map(|seed| case(space, seed)).collect()

@@ -12,8 +12,8 @@ use crate::names::BrokerKind;
 use crate::plan::Request;
 use crate::spec::script::{Action, CAPABILITY, Script, Step};
 use crate::suite;
-use crate::suite::manifest::ClientManifest;
-use crate::suite::model::SubscriptionType;
+use crate::suite::definition::manifest::ClientManifest;
+use crate::suite::definition::model::SubscriptionType;
 
 const PULSAR_CLIENT: &str = "
 library: example
@@ -61,7 +61,7 @@ vary:
 ";
 
 pub(in crate::drivers::vary) fn kafka_client() -> ClientManifest {
-    suite::parse::parse_document(KAFKA_CLIENT).expect("a client")
+    suite::loading::parse::parse_document(KAFKA_CLIENT).expect("a client")
 }
 
 pub(in crate::drivers::vary) fn kafka_space() -> Space {
@@ -69,7 +69,7 @@ pub(in crate::drivers::vary) fn kafka_space() -> Space {
 }
 
 fn client() -> ClientManifest {
-    suite::parse::parse_document(PULSAR_CLIENT).expect("a client")
+    suite::loading::parse::parse_document(PULSAR_CLIENT).expect("a client")
 }
 
 pub(in crate::drivers::vary) fn pulsar_space() -> Space {

@@ -3,7 +3,7 @@
 use super::{RELEASES, ScriptBuilder};
 use crate::drivers::vary::swarm::Owner;
 use crate::spec::script::{Action, Step};
-use crate::suite::vary::Mode;
+use crate::suite::definition::vary::Mode;
 
 const CYCLES_MS: u32 = 4000;
 /// An estimate of the time that a client takes to open and close.

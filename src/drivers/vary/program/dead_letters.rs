@@ -3,7 +3,7 @@
 use super::ScriptBuilder;
 use crate::drivers::vary::swarm::{MAX_WAIT_MS, Owner};
 use crate::spec::script::Action;
-use crate::suite::vary::Mode;
+use crate::suite::definition::vary::Mode;
 
 const FAILURES: &[Action] = &[Action::Nack, Action::NackId, Action::Retry];
 

@@ -4,7 +4,7 @@ use super::{DISRUPTIONS, MAX_STREAM_EVENTS, RELEASES, ScriptBuilder};
 use crate::drivers::vary::swarm::Owner;
 use crate::names::BrokerKind;
 use crate::spec::script::{Action, Step};
-use crate::suite::vary::{LimitUnit, Mode};
+use crate::suite::definition::vary::{LimitUnit, Mode};
 
 const MAX_STREAM_MEMBERS: u32 = 5;
 /// In a large group, up to this many services have one topic each. Another has the rest.

@@ -9,7 +9,7 @@ use crate::drivers::vary::swarm::{MAX_WAIT_MS, Owner};
 use crate::drivers::vary::world::Pattern;
 use crate::spec::interaction::{Action as Handling, RequestFault};
 use crate::spec::script::{Action, Step};
-use crate::suite::vary::{LimitUnit, Mode};
+use crate::suite::definition::vary::{LimitUnit, Mode};
 use crate::wire::catalog::{self, ErrorKind, Needs, RequestKind};
 
 /// After faults of this total length, a script gets only short ones.

@@ -4,7 +4,7 @@
 use super::{ACKNOWLEDGMENTS, DISRUPTIONS, RELEASES, ScriptBuilder};
 use crate::drivers::vary::swarm::Owner;
 use crate::spec::script::{Action, Step};
-use crate::suite::vary::LimitUnit;
+use crate::suite::definition::vary::LimitUnit;
 
 const MAX_EVENTS: u32 = 300;
 const MAX_EVENTS_PER_SEND: u32 = 120;

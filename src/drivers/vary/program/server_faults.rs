@@ -2,7 +2,7 @@
 
 use super::ScriptBuilder;
 use crate::spec::script::{Action, Step};
-use crate::suite::vary::Mode;
+use crate::suite::definition::vary::Mode;
 
 impl ScriptBuilder<'_> {
     pub(super) fn add_server_faults(&mut self) {

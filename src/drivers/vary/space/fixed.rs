@@ -7,7 +7,7 @@ use super::Space;
 use crate::drivers::vary::case::OptionGroup;
 use crate::drivers::vary::client_config::ClientConfig;
 use crate::drivers::vary::swarm::{Limit, Owner};
-use crate::suite::vary::{Choice, Feature, Mode};
+use crate::suite::definition::vary::{Choice, Feature, Mode};
 
 impl Space {
     pub(in crate::drivers::vary) fn fix(&mut self, config: &ClientConfig) {

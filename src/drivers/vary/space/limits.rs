@@ -3,7 +3,7 @@
 use super::Space;
 use crate::drivers::vary::case::OptionGroup;
 use crate::drivers::vary::swarm::Owner;
-use crate::suite::vary::{Choice, Feature, LimitUnit, Mode};
+use crate::suite::definition::vary::{Choice, Feature, LimitUnit, Mode};
 
 /// An option's range with a unit.
 #[derive(Debug, Clone)]

@@ -13,7 +13,7 @@ use crate::plan::fingerprint::Fingerprints;
 use crate::plan::{Plan, Request};
 use crate::reports::conformance::coverage::Coverage;
 use crate::reports::conformance::standings::{Assessment, DURABILITY, Standing, Standings};
-use crate::suite::manifest::MissingCapability;
+use crate::suite::definition::manifest::MissingCapability;
 use crate::verdict::{self, REVISION, RunRecord, ServerRun};
 
 const MANDATORY: &str = "at-least-once/ack-lost";

@@ -13,7 +13,7 @@ use crate::run::execute::{RunSetup, SharedState};
 use crate::run::subjects::service::state_dir;
 use crate::run::{activity, admission, workload};
 use crate::spec::kill::SIGKILL;
-use crate::suite::handler::EventSelector;
+use crate::suite::definition::handler::EventSelector;
 
 /// The built workers that a unit needs, by manifest name.
 pub(super) fn worker_builds(

@@ -12,7 +12,7 @@ use crate::faults::target::{ProbeError, ServerControl};
 use crate::plan::server_steps::ServerWideStep;
 use crate::run::servers::Server;
 use crate::spec::restart::ShutdownMode;
-use crate::suite::server_pin;
+use crate::suite::definition::server_pin;
 use crate::wait;
 
 /// A script cannot reach its `start_broker` while one of its calls waits for the only broker.

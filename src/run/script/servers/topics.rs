@@ -12,7 +12,7 @@ use crate::env::EnvError;
 use crate::evidence::event::{Event, LogEntry, ReadKind};
 use crate::names::{BrokerKind, TopicRole};
 use crate::spec::script::{Action, topic_name};
-use crate::suite::model::Topology;
+use crate::suite::definition::model::Topology;
 use crate::wait;
 
 /// The runner's own clients also have to reconnect and find the leaders after a server step.

@@ -14,9 +14,9 @@ use crate::evidence::secrets::resolve_references;
 use crate::names::{BrokerKind, Role};
 use crate::process::spawner::ProcessSpec;
 use crate::run::context::UnitContext;
-use crate::suite::model::WorkerSpec;
-use crate::suite::program::{ServiceSpec, fill_placeholders};
-use crate::suite::template::COMMAND_PLACEHOLDERS;
+use crate::suite::definition::model::WorkerSpec;
+use crate::suite::definition::program::{ServiceSpec, fill_placeholders};
+use crate::suite::definition::template::COMMAND_PLACEHOLDERS;
 
 const ESCAPED_IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 const NAME_VARIABLES: [&str; 3] = ["TOPIC", "GROUP", "DLQ"];

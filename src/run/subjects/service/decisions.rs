@@ -13,7 +13,7 @@ use crate::completion::rules::stall::{self, Situation};
 use crate::completion::rules::start_up::{self, stands_by};
 use crate::evidence::event::{Exit, Process};
 use crate::names::event_id::event_id;
-use crate::suite::model::WorkerSpec;
+use crate::suite::definition::model::WorkerSpec;
 
 /// How often each standby had fetched before it was given the work.
 type EarlierFetches = BTreeMap<Process, u64>;

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::observed::Services;
 use crate::env::EnvError;
 use crate::evidence::event::Process;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 /// An instance that has only exited by itself keeps its version.
 pub(super) fn runs_old(services: Services<'_>, process: &Process) -> bool {

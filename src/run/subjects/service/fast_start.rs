@@ -17,7 +17,7 @@ use crate::process::jvm::{FastStartError, JarCommand, PreparedJar};
 use crate::process::spawner::ProcessSpec;
 use crate::run::context::UnitContext;
 use crate::run::supervisor_state::SupervisorState;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 static STATE: PerRound<State> = PerRound::new(State {
     jars: Vec::new(),

@@ -11,7 +11,7 @@ use crate::process::spawner::ProcessSpec;
 use crate::reports::progress::ProgressEvent;
 use crate::run::context::UnitContext;
 use crate::run::supervisor_state::SupervisorState;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 const NOTE: &str = "the service runs on a JVM, which starts faster here with \
     -XX:TieredStopAtLevel=1; to turn that off, pass --unset-env JAVA_TOOL_OPTIONS (in a suite: \

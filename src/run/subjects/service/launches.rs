@@ -14,7 +14,7 @@ use crate::evidence::hashing::sha256_of;
 use crate::process::spawner::ProcessSpec;
 use crate::proxy::login::Launch;
 use crate::run::supervisor_state::SupervisorState;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 /// By process tag, or by the address of a Compose dependency.
 #[derive(Debug, Default)]

@@ -13,7 +13,7 @@ use crate::names::{Cause, Role, TopicRole};
 use crate::run::context::{UnitContext, abort};
 use crate::run::supervisor::note_decision;
 use crate::run::workload;
-use crate::suite::model::PhaseEndCondition;
+use crate::suite::definition::model::PhaseEndCondition;
 
 /// No fault of a suite can have this id.
 const RESTART_ID: &str = "restart to repeat a lost ACK";

@@ -14,8 +14,8 @@ use crate::evidence::event::{Exit, Process};
 use crate::names::Cause;
 use crate::process::tree::KillTreeOnDrop;
 use crate::run::context::{UnitContext, abort};
-use crate::suite::model::WorkerSpec;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::model::WorkerSpec;
+use crate::suite::definition::program::ServiceSpec;
 use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
 
 #[async_trait]

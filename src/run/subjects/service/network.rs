@@ -18,8 +18,8 @@ use crate::plan::Unit;
 use crate::process::network::{self, CannotClose, ClosedNetwork, Observer};
 use crate::run::subjects::service::observed::Services;
 use crate::run::supervisor_state::SupervisorState;
-use crate::suite::compose::containers_in;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::compose::containers_in;
+use crate::suite::definition::program::ServiceSpec;
 
 /// The most addresses that a unit records for its start, and again for its events.
 const MAX_ADDRESSES: usize = 100;

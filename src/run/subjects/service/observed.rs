@@ -9,7 +9,7 @@ use crate::plan::Unit;
 use crate::run::progress::UnitProgress;
 use crate::run::supervisor_state::SupervisorState;
 use crate::spec::FaultSpec;
-use crate::suite::model::WorkerSpec;
+use crate::suite::definition::model::WorkerSpec;
 
 /// The input of every decision. It has no server and no live process, so a test can build it.
 #[derive(Clone, Copy)]

@@ -1,6 +1,6 @@
 //! Provides what a service expects: its names, ports and initial offsets.
 
-pub(in crate::run) mod setup;
+pub(crate) mod setup;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -22,8 +22,8 @@ use crate::run::feed::record_encoded_workload;
 use crate::run::workload;
 use crate::spec::FaultSpec;
 use crate::spec::withhold::WithheldResource;
-use crate::suite::model::{Topology, WorkerSpec};
-use crate::suite::program::fill_placeholders;
+use crate::suite::definition::model::{Topology, WorkerSpec};
+use crate::suite::definition::program::fill_placeholders;
 use crate::workers::protocol::TOPICS_AND_SCHEMAS;
 
 /// Gives a unit event ids of its own.

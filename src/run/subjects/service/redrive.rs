@@ -13,7 +13,7 @@ use crate::names::event_id::ordinal_of;
 use crate::run::context::UnitContext;
 use crate::run::subjects::{self, Subject};
 use crate::run::{references, waiting};
-use crate::suite::model::{WorkerSpec, WorkloadSubset};
+use crate::suite::definition::model::{WorkerSpec, WorkloadSubset};
 
 /// Returns whether there were any, once the services have acknowledged them.
 pub(super) async fn republish_dead_letters(

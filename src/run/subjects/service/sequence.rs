@@ -6,7 +6,7 @@ use crate::env::EnvError;
 use crate::names::Role;
 use crate::run::subjects::{Subject, start_worker};
 use crate::run::waiting;
-use crate::suite::model::PhaseEndCondition;
+use crate::suite::definition::model::PhaseEndCondition;
 
 impl Service<'_> {
     pub(super) async fn finish_work(&self) -> Result<(), EnvError> {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::fast_start;
 use crate::env::round::PerRound;
 use crate::evidence::event::Process;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 /// In the order in which they began.
 static STARTS: PerRound<Vec<Start>> = PerRound::new(Vec::new());

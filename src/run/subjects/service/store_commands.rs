@@ -20,7 +20,7 @@ use crate::process::tree::{KillTreeOnDrop, TAG_VARIABLE};
 use crate::run::context::{UnitContext, abort};
 use crate::run::log_lines::last_lines;
 use crate::run::triggers::http::Endpoints;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 const MAX_OUTPUT_MIB: usize = 64;
 const MAX_OUTPUT_BYTES: usize = MAX_OUTPUT_MIB << 20;

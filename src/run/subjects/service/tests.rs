@@ -19,9 +19,10 @@ use crate::plan::{Request, Unit, build};
 use crate::run::progress::UnitProgress;
 use crate::run::supervisor_state::elapsed;
 use crate::spec::script::CAPABILITY;
-use crate::suite::model::WorkerSpec;
-use crate::suite::program::ServiceSpec;
-use crate::suite::{load, manifest};
+use crate::suite::definition::manifest;
+use crate::suite::definition::model::WorkerSpec;
+use crate::suite::definition::program::ServiceSpec;
+use crate::suite::load;
 
 const WORKER: &str = "consumer";
 const EVENT: &str = "e-0001";

@@ -18,9 +18,9 @@ use crate::run::context::UnitContext;
 use crate::run::triggers::chaos;
 use crate::run::waiting::{all_processes_have, backlog_is_empty};
 use crate::run::{activity, feed};
-use crate::suite::model::WorkerSpec;
-use crate::suite::workload::PublishAttribute;
-use crate::suite::workload_subset::includes_repeat_publishes;
+use crate::suite::definition::model::WorkerSpec;
+use crate::suite::definition::workload::PublishAttribute;
+use crate::suite::definition::workload_subset::includes_repeat_publishes;
 use crate::wait::PollOutcome;
 use crate::workers::protocol::{ToWorker, message_limit};
 

@@ -12,9 +12,9 @@ use crate::run::context::UnitContext;
 use crate::run::progress::UnitProgress;
 use crate::run::{feed, outbox, workload};
 use crate::spec::{EventRef, FaultSpec};
-use crate::suite::handler::rules_matching_event;
-use crate::suite::model::{SubscriptionType, WorkerSpec};
-use crate::suite::vocabulary::PATTERN_WITHOUT_DATABASE;
+use crate::suite::definition::handler::rules_matching_event;
+use crate::suite::definition::model::{SubscriptionType, WorkerSpec};
+use crate::suite::definition::vocabulary::PATTERN_WITHOUT_DATABASE;
 use crate::workers::protocol::{
     ArmedFailpoint, BehaviourRule, BehaviourTable, BrokerAddress, DatabaseAddress,
     DeadLetterConfig, OutboxConfig, ProviderAddress, RedriveConfig, SourceConfig, StartMessage,

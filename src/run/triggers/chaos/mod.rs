@@ -1,7 +1,7 @@
 //! Runs a chaos schedule during a phase: paces the workload, starts steps and samples offsets.
 
 mod duplicate;
-pub(in crate::run) mod frames;
+pub(crate) mod frames;
 pub(super) mod http;
 mod scheduler;
 mod server_steps;

@@ -2,9 +2,9 @@
 //! the proxy and of the HTTP endpoints, `selection` chooses the fault, and this file starts it.
 //! `frames` and `calls` then carry out its action in their own protocol.
 
-pub(in crate::run) mod calls;
-pub(in crate::run) mod frames;
-pub(in crate::run) mod later_events;
+pub(crate) mod calls;
+pub(crate) mod frames;
+pub(crate) mod later_events;
 mod selection;
 
 use std::sync::Arc;

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::spec::chaos::{DEFAULT_OUTAGE_S, DEFAULT_STEPS};
 use crate::spec::duration::DurationSpec;
-use crate::suite::vocabulary::PATTERN_WITHOUT_DATABASE;
+use crate::suite::definition::vocabulary::PATTERN_WITHOUT_DATABASE;
 
 pub(super) fn complete(scenario: &mut Value, events: u32) {
     let Some((_, spec)) = faults(scenario).find(|(kind, _)| *kind == "chaos") else { return };

@@ -8,7 +8,7 @@ use super::{
     consumers, entries, faults, faults_mut, has_check, has_service, has_share_group, insert, items,
     merge_into_consumers, pattern_change, starts_midway, text,
 };
-use crate::suite::vocabulary::{PATTERN_WITHOUT_DATABASE, PATTERNS};
+use crate::suite::definition::vocabulary::{PATTERN_WITHOUT_DATABASE, PATTERNS};
 
 /// The failpoints before the consumer commits its database transaction.
 const BEFORE_COMMIT: [&str; 3] = ["received", "before_effect", "in_transaction"];

@@ -8,8 +8,8 @@ use granit_parser::ScalarStyle;
 use super::RawDocument;
 use super::outline::{Content, Node};
 use crate::suite::loading::notation;
-use crate::suite::problem::{MAX_PROBLEMS, Problem};
-use crate::suite::rule::Rule;
+use crate::suite::loading::problem::{MAX_PROBLEMS, Problem};
+use crate::suite::validation::rule::Rule;
 
 /// The rule, range, message and help of a problem that is not rendered yet.
 type Ambiguity = (Rule, Range<usize>, String, Option<&'static str>);

@@ -17,10 +17,10 @@ use super::{RawDocument, Reporter, unexpanded, variables};
 use crate::suite::loading::discover::canonical_path;
 use crate::suite::loading::documents;
 use crate::suite::loading::load::read_text;
-use crate::suite::problem::{Problem, suggest};
-use crate::suite::rule::Rule;
-use crate::suite::schema::AnyFragment;
-use crate::suite::source::SourceFile;
+use crate::suite::loading::problem::{Problem, suggest};
+use crate::suite::loading::source::SourceFile;
+use crate::suite::reference::schema::AnyFragment;
+use crate::suite::validation::rule::Rule;
 
 const MAX_INCLUDE_DEPTH: usize = 8;
 

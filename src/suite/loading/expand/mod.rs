@@ -20,8 +20,8 @@ use source_map::OriginalFile;
 pub(in crate::suite) use source_map::{MappedText, TokenMapping};
 use variables::{Placeholder, ScenarioTemplate};
 
-use crate::suite::problem::{MAX_PROBLEMS, Problem, too_many_problems};
-use crate::suite::rule::Rule;
+use crate::suite::loading::problem::{MAX_PROBLEMS, Problem, too_many_problems};
+use crate::suite::validation::rule::Rule;
 
 pub(in crate::suite) const MAX_EXPANDED_BYTES: usize = 4 * 1024 * 1024;
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use granit_parser::{Event, Parser, ScalarStyle, StructureStyle};
 
-use crate::suite::parse::{MAX_DEPTH, MAX_NODES};
+use crate::suite::loading::parse::{MAX_DEPTH, MAX_NODES};
 
 #[derive(Debug)]
 pub(super) struct Outline {

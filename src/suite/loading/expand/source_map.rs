@@ -4,8 +4,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::suite::problem::{LineIndex, Problem, ProblemDetails};
-use crate::suite::rule::Rule;
+use crate::suite::loading::problem::{LineIndex, Problem, ProblemDetails};
+use crate::suite::validation::rule::Rule;
 
 /// A file as its author wrote it.
 #[derive(Debug, PartialEq, Eq)]

@@ -9,10 +9,10 @@ use granit_parser::ScalarStyle;
 use super::ambiguity::is_ambiguous_number;
 use super::outline::{Content, Node, is_name_char};
 use super::{Combination, MAX_EXPANDED_BYTES, Reporter};
-use crate::suite::parse::MAX_NODES;
-use crate::suite::problem::suggest;
-use crate::suite::rule::Rule;
-use crate::suite::vocabulary::{SCENARIO_ID_HELP, is_id, is_scenario_id};
+use crate::suite::definition::vocabulary::{SCENARIO_ID_HELP, is_id, is_scenario_id};
+use crate::suite::loading::parse::MAX_NODES;
+use crate::suite::loading::problem::suggest;
+use crate::suite::validation::rule::Rule;
 
 const MAX_VALUE_CHARS: usize = 200;
 

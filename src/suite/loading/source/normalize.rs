@@ -8,8 +8,8 @@ use serde_saphyr::Spanned;
 
 use super::{Node, Shape, SourceFile, YamlPath, alias_offset, span, spelling};
 use crate::suite::loading::defaults;
-use crate::suite::parse::MAX_NODES;
-use crate::suite::schema::FileKind;
+use crate::suite::loading::parse::MAX_NODES;
+use crate::suite::reference::schema::FileKind;
 
 impl SourceFile {
     pub(in crate::suite) fn normalized(mut self) -> Self {

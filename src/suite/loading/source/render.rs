@@ -5,9 +5,9 @@ use std::fmt::Write as _;
 use std::ops::Range;
 
 use super::{Node, Shape, SourceFile, YamlPath, alias_offset, span, trim_range};
-use crate::suite::expand::{MAX_EXPANDED_BYTES, TokenMapping};
-use crate::suite::problem::Problem;
-use crate::suite::rule::Rule;
+use crate::suite::loading::expand::{MAX_EXPANDED_BYTES, TokenMapping};
+use crate::suite::loading::problem::Problem;
+use crate::suite::validation::rule::Rule;
 
 impl SourceFile {
     /// The source to parse instead of this one, if normalisation changed the tree.

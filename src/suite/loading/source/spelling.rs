@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{Node, Shape};
 use crate::suite::loading::notation::{self, is_same_keyword};
-use crate::suite::schema::{FileKind, expanded_schema, free_key_schemas, resolve_ref};
+use crate::suite::reference::schema::{FileKind, expanded_schema, free_key_schemas, resolve_ref};
 
 /// These are read before this pass. Respelling one would make it valid but ignored.
 const EXACT_KEYS: [&str; 6] = ["kind", "include", "vars", "matrix", "scenarios", "fragments"];

@@ -5,12 +5,12 @@ use crate::checks::CheckSpec;
 use crate::names::{EventSet, Role, TopicRole};
 use crate::spec::withhold::WithheldResource;
 use crate::spec::{EventRef, FailpointTrigger, FaultSpec};
-use crate::suite::handler::{EventSelector, HandlerAction};
-use crate::suite::model::PhaseEndCondition;
-use crate::suite::problem::ProblemDetails;
-use crate::suite::rule::Rule;
-use crate::suite::validator::Validator;
-use crate::suite::vocabulary::event_set_of_check;
+use crate::suite::definition::handler::{EventSelector, HandlerAction};
+use crate::suite::definition::model::PhaseEndCondition;
+use crate::suite::definition::vocabulary::event_set_of_check;
+use crate::suite::loading::problem::ProblemDetails;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 pub(super) fn lint(validator: &mut Validator) {
     lint_unobserved_faults(validator);

@@ -5,9 +5,11 @@ use crate::checks::CheckSpec;
 use crate::names::BrokerKind;
 use crate::spec::FaultSpec;
 use crate::spec::withhold::WithheldResource;
-use crate::suite::model::{DeadLetterMode, ResourcePresence, SubscriptionType, WorkerSpec};
-use crate::suite::rule::Rule;
-use crate::suite::validator::Validator;
+use crate::suite::definition::model::{
+    DeadLetterMode, ResourcePresence, SubscriptionType, WorkerSpec,
+};
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 pub(super) fn lint(validator: &mut Validator) {
     lint_client_policies(validator);

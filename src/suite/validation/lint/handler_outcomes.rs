@@ -8,10 +8,10 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
 use crate::names::BrokerKind;
-use crate::suite::handler::{EventSelector, HandlerAction, MAX_WORKLOAD_EVENTS};
-use crate::suite::model::{DeadLetterMode, WorkerSpec, Workload};
-use crate::suite::validator::Validator;
-use crate::suite::vocabulary::ack_timeout_option;
+use crate::suite::definition::handler::{EventSelector, HandlerAction, MAX_WORKLOAD_EVENTS};
+use crate::suite::definition::model::{DeadLetterMode, WorkerSpec, Workload};
+use crate::suite::definition::vocabulary::ack_timeout_option;
+use crate::suite::validation::validator::Validator;
 
 /// The lint examines only this many events, assuming that a rule matches one of them if any.
 const SAMPLED_EVENTS: u32 = 1_000;

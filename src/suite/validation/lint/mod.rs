@@ -9,7 +9,7 @@ mod termination;
 
 pub(in crate::suite) use handler_outcomes::{MAX_HANDLER_RULES, selection_mask};
 
-use crate::suite::validator::Validator;
+use crate::suite::validation::validator::Validator;
 
 /// Clauses that the lint cites, each with the scenario under `suites/` that tests it, if any.
 const CLAUSE_SCENARIOS: &[(&str, Option<&str>)] = &[

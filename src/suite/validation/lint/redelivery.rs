@@ -7,11 +7,11 @@ use crate::checks::CheckSpec;
 use crate::names::{EventSet, Role};
 use crate::spec::FaultSpec;
 use crate::spec::stall::StallEnd;
-use crate::suite::handler::EventSelector;
-use crate::suite::rule::Rule;
-use crate::suite::validator::Validator;
-use crate::suite::vocabulary::ack_timeout_option;
-use crate::suite::waits::option_ms;
+use crate::suite::definition::handler::EventSelector;
+use crate::suite::definition::vocabulary::ack_timeout_option;
+use crate::suite::definition::waits::option_ms;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 /// The worker option for how long an inbox row is kept (`docs/worker-protocol.md`, section 9).
 const INBOX_KEEP_MS: &str = "inbox_keep_ms";

@@ -9,13 +9,13 @@ use crate::names::{BrokerKind, Role, TopicRole};
 use crate::spec::FaultSpec;
 use crate::spec::kill::AfterKill;
 use crate::spec::withhold::{WithheldResource, WithholdSpec};
-use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::model::{Phase, PhaseEndCondition, WorkerSpec};
-use crate::suite::outbox::{applications, outbox_owner};
-use crate::suite::rule::Rule;
-use crate::suite::validator::Validator;
-use crate::suite::waits::{ComputedWait, compute_waits};
-use crate::suite::workload_subset::first_unpublished_event;
+use crate::suite::definition::effective_scenario::EffectiveScenario;
+use crate::suite::definition::model::{Phase, PhaseEndCondition, WorkerSpec};
+use crate::suite::definition::outbox::{applications, outbox_owner};
+use crate::suite::definition::waits::{ComputedWait, compute_waits};
+use crate::suite::definition::workload_subset::first_unpublished_event;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 /// The relay pattern that exits by itself.
 const REQUEUE_PATTERN: &str = "requeue";

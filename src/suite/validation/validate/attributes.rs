@@ -2,10 +2,10 @@
 
 use super::bounds::Bounds;
 use crate::names::{BrokerKind, Role};
-use crate::suite::handler::MAX_WORKLOAD_EVENTS;
-use crate::suite::rule::Rule;
-use crate::suite::validator::Validator;
-use crate::suite::workload::{AttributeRule, PublishAttribute, RepeatPayload};
+use crate::suite::definition::handler::MAX_WORKLOAD_EVENTS;
+use crate::suite::definition::workload::{AttributeRule, PublishAttribute, RepeatPayload};
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 /// The most bytes that size attributes may add to a workload.
 const MAX_TOTAL_BYTES: u64 = 50_000_000;

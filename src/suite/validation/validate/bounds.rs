@@ -8,10 +8,10 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::settings::{self, Scope};
 use crate::names::BrokerKind;
-use crate::suite::handler::MAX_WORKLOAD_EVENTS;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::definition::handler::MAX_WORKLOAD_EVENTS;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 /// The limit on keys, redrive sizes and lists of events.
 pub(super) const MAX_COUNT: u64 = 100_000;

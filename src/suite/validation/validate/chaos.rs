@@ -8,10 +8,10 @@ use crate::spec::chaos::{
 use crate::spec::cut::NetworkFault;
 use crate::spec::duration::DurationSpec;
 use crate::spec::restart::Takedown;
-use crate::suite::model::{SubscriptionType, Topology, WorkerSpec};
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::definition::model::{SubscriptionType, Topology, WorkerSpec};
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 impl Environment {
     pub(crate) fn for_consumer(

@@ -10,13 +10,13 @@ use crate::checks::redelivery_counts::RedeliveryCountsSpec;
 use crate::checks::{Bound, CheckSpec};
 use crate::names::{EventSet, Role, TopicRole};
 use crate::spec::FaultSpec;
-use crate::suite::handler::EventSelector;
-use crate::suite::model::PhaseEndCondition;
-use crate::suite::outbox::applications;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
-use crate::suite::vocabulary::{ack_timeout_option, event_set_of_check};
+use crate::suite::definition::handler::EventSelector;
+use crate::suite::definition::model::PhaseEndCondition;
+use crate::suite::definition::outbox::applications;
+use crate::suite::definition::vocabulary::{ack_timeout_option, event_set_of_check};
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 pub(super) fn validate(validator: &mut Validator) {
     let route = validator.route_to("checks");

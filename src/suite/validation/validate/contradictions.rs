@@ -3,9 +3,9 @@
 
 use crate::checks::{Bound, CheckSpec};
 use crate::names::EventSet;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 /// The inclusive range that a check requires of a quantity, for each event of a set.
 struct RequiredRange {

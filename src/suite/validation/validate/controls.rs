@@ -9,14 +9,14 @@ use super::{checks, events, frames, handler, outbox, program, stalls, workers};
 use crate::checks::{CHECKS, CheckSpec};
 use crate::spec::frame::FrameSpec;
 use crate::spec::{EventRef, FaultSpec};
-use crate::suite::control_spec::{
+use crate::suite::definition::control_spec::{
     ControlOverrides, ControlSpec, Defect, FaultOverrides, WorkerOverrides,
 };
-use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::model::WorkerSpec;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::definition::effective_scenario::EffectiveScenario;
+use crate::suite::definition::model::WorkerSpec;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 pub(super) fn validate(validator: &mut Validator) {
     let controls = &validator.scenario.controls;

@@ -7,18 +7,20 @@ use jiff::civil::Date;
 
 use crate::checks::{CHECKS, CheckSpec, PinSubject, check_names, promises};
 use crate::names::ServerKind;
-use crate::suite::deviations::{
+use crate::suite::definition::deviations::{
     AffectedVersions, DeviationSpec, ScenarioDeviationSpec, VersionSpecificChecks,
 };
-use crate::suite::model::Scenario;
-use crate::suite::pins::compile_glob;
-use crate::suite::problem::{Problem, suggest};
-use crate::suite::rule::Rule;
-use crate::suite::server_pin::coverage;
+use crate::suite::definition::model::Scenario;
+use crate::suite::definition::pins::compile_glob;
+use crate::suite::definition::server_pin::coverage;
+use crate::suite::definition::version_range::{
+    ParseRangeError, RANGE_HELP, RangeCoverage, VersionRange,
+};
+use crate::suite::definition::vocabulary::is_url;
+use crate::suite::loading::problem::{Problem, suggest};
 use crate::suite::validation::location::Location;
-use crate::suite::validator::Validator;
-use crate::suite::version_range::{ParseRangeError, RANGE_HELP, RangeCoverage, VersionRange};
-use crate::suite::vocabulary::is_url;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 use crate::suite::{LoadedFiles, scenario_id};
 
 /// A failure of this check invalidates the evidence, and does not concern any guarantee.

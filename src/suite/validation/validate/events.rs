@@ -2,9 +2,9 @@
 
 use crate::names::{Failpoint, Role};
 use crate::spec::EventRef;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 /// An `arrival` can exceed the number of events, because events can be redelivered.
 pub(super) fn validate_event(validator: &mut Validator, route: &YamlPath, event: EventRef) {

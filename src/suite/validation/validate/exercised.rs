@@ -4,10 +4,10 @@ use std::ops::RangeInclusive;
 
 use crate::checks::exercised::{ExercisedFeature, ExercisedSpec, MIN_BATCH_SIZE};
 use crate::names::{BrokerKind, EventSet};
-use crate::suite::model::Workload;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::definition::model::Workload;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 pub(super) fn validate(validator: &mut Validator, route: &YamlPath, spec: &ExercisedSpec) {
     let broker_without_feature = match spec.feature {

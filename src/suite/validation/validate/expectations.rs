@@ -2,12 +2,12 @@
 
 use super::{checks, contradictions, deviations};
 use crate::checks::CheckSpec;
-use crate::suite::deviations::VersionSpecificChecks;
-use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
-use crate::suite::version_range::VersionRange;
+use crate::suite::definition::deviations::VersionSpecificChecks;
+use crate::suite::definition::effective_scenario::EffectiveScenario;
+use crate::suite::definition::version_range::VersionRange;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 pub(super) fn validate(validator: &mut Validator) {
     for (index, entry) in validator.scenario.expect_for.iter().enumerate() {

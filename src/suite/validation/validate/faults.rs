@@ -19,10 +19,10 @@ use crate::spec::stall::StallSpec;
 use crate::spec::swap::{SwapSpec, UpgradeSide};
 use crate::spec::withhold::{WithheldResource, WithholdSpec};
 use crate::spec::{EventRef, FailpointTrigger, FaultSpec};
-use crate::suite::model::{ResourcePresence, WorkerSpec};
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::definition::model::{ResourcePresence, WorkerSpec};
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 pub(super) fn validate(validator: &mut Validator) {
     let mut ids = BTreeSet::new();

@@ -1,8 +1,8 @@
 //! Identifies the errors that merely follow from an empty section of a scenario, such as its
 //! brokers or phases. They are dropped, so that only the empty section itself is reported.
 
-use crate::suite::model::Scenario;
-use crate::suite::rule::Rule;
+use crate::suite::definition::model::Scenario;
+use crate::suite::validation::rule::Rule;
 
 /// The rules to suppress. There are none if no section is empty.
 pub(super) fn follow_on_rules(scenario: &Scenario) -> Vec<Rule> {

@@ -8,10 +8,10 @@ use crate::spec::cut::ServerRole;
 use crate::spec::duration::DurationSpec;
 use crate::spec::frame::{AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec};
 use crate::spec::outage::OutageSpec;
-use crate::suite::problem::suggest;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::loading::problem::suggest;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 /// An outage needs a failure that can repeat, and an event if it singles one out.
 pub(super) fn validate_outage(validator: &mut Validator, route: &YamlPath, spec: &OutageSpec) {

@@ -3,13 +3,13 @@
 
 use super::bounds::{Bounds, NOT_LOAD_HELP};
 use crate::names::{BrokerKind, Role};
-use crate::suite::handler::{EventSelector, HandlerAction, HandlerRule};
-use crate::suite::lint::{MAX_HANDLER_RULES, selection_mask};
-use crate::suite::model::WorkerSpec;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
-use crate::suite::vocabulary::ack_timeout_option;
+use crate::suite::definition::handler::{EventSelector, HandlerAction, HandlerRule};
+use crate::suite::definition::model::WorkerSpec;
+use crate::suite::definition::vocabulary::ack_timeout_option;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::lint::{MAX_HANDLER_RULES, selection_mask};
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 /// `rules` are the worker's own, or the ones that a negative control substitutes.
 pub(super) fn validate(

@@ -2,12 +2,12 @@
 
 use crate::spec::duration::DurationSpec;
 use crate::spec::http::{HttpAction, HttpFaultSpec};
-use crate::suite::endpoint::EndpointSpec;
-use crate::suite::problem::suggest;
-use crate::suite::program::ServiceSpec;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::definition::endpoint::EndpointSpec;
+use crate::suite::definition::program::ServiceSpec;
+use crate::suite::loading::problem::suggest;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 /// Every program of a scenario can call the endpoints that any of them declares.
 fn declared_endpoints(validator: &Validator) -> Vec<EndpointSpec> {

@@ -6,9 +6,9 @@ use crate::names::{BrokerKind, Role, serialized_name};
 use crate::spec::duration::DurationSpec;
 use crate::spec::interaction::{Action, InteractionFault, RequestError};
 use crate::spec::outage::Interruption;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 use crate::wire::SqlError;
 
 /// A key of the fault, and what is wrong with it.

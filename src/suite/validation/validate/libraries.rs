@@ -3,10 +3,10 @@
 
 use super::deviations::version_ranges;
 use crate::suite::LoadedFiles;
-use crate::suite::pins::ClientUpgradePath;
-use crate::suite::problem::{Problem, is_typo, suggest};
-use crate::suite::rule::Rule;
+use crate::suite::definition::pins::ClientUpgradePath;
+use crate::suite::loading::problem::{Problem, is_typo, suggest};
 use crate::suite::validation::location::Location;
+use crate::suite::validation::rule::Rule;
 
 pub(super) fn validate(loaded: &LoadedFiles, problems: &mut Vec<Problem>) {
     let libraries = &loaded.libraries;

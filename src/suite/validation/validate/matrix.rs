@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::suite::expand::Combination;
-use crate::suite::problem::Problem;
-use crate::suite::rule::Rule;
-use crate::suite::validator::Validator;
+use crate::suite::loading::expand::Combination;
+use crate::suite::loading::problem::Problem;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 /// Merges the problems of one file's scenarios. A problem that occurs in only some combinations of
 /// a matrix gets a note with the values of the first one.

@@ -36,13 +36,17 @@ pub(crate) use deviations::validate_expiry_dates;
 
 use super::location::Location;
 use crate::names::ServerKind;
-use crate::suite::client_libraries::ClientLibraries;
-use crate::suite::model::SuiteFile;
-use crate::suite::problem::Problem;
-use crate::suite::rule::Rule;
-use crate::suite::validator::Validator;
-use crate::suite::vocabulary::{CAPABILITIES, CLAUSES, SCENARIO_ID_HELP, is_scenario_id};
-use crate::suite::{LoadedFiles, ParsedFile, lint, manifest, pins, scenario_id};
+use crate::suite::definition::client_libraries::ClientLibraries;
+use crate::suite::definition::model::SuiteFile;
+use crate::suite::definition::vocabulary::{
+    CAPABILITIES, CLAUSES, SCENARIO_ID_HELP, is_scenario_id,
+};
+use crate::suite::definition::{manifest, pins};
+use crate::suite::loading::problem::Problem;
+use crate::suite::validation::lint;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
+use crate::suite::{LoadedFiles, ParsedFile, scenario_id};
 
 /// Returns the problems of all files, including those found while loading, sorted by position.
 pub fn validate(loaded: &LoadedFiles) -> Vec<Problem> {

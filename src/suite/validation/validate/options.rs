@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::names::{BrokerKind, Role};
 use crate::spec::script::Script;
-use crate::suite::client_libraries::{ClientLibraries, ClientLibrary};
-use crate::suite::ignored_options;
-use crate::suite::options::{self, AllowedValues, ClientOptions, WORKER_OPTIONS};
-use crate::suite::problem::{ProblemDetails, closest_match};
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::definition::client_libraries::{ClientLibraries, ClientLibrary};
+use crate::suite::definition::ignored_options;
+use crate::suite::definition::options::{self, AllowedValues, ClientOptions, WORKER_OPTIONS};
+use crate::suite::loading::problem::{ProblemDetails, closest_match};
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 /// The runner sets these for each unit. With other values, units would share a consumer group or a
 /// worker would bypass the proxy.

@@ -2,11 +2,11 @@
 //! may omit it only if there is exactly one application.
 
 use crate::names::Role;
-use crate::suite::model::WorkerSpec;
-use crate::suite::outbox::applications;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::definition::model::WorkerSpec;
+use crate::suite::definition::outbox::applications;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 pub(super) fn validate(validator: &mut Validator, worker_route: &YamlPath, spec: &WorkerSpec) {
     let application_count = applications(validator.workers()).count();

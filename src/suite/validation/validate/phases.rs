@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::suite::model::PhaseEndCondition;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::definition::model::PhaseEndCondition;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 pub(super) fn validate(validator: &mut Validator) {
     let list_route = validator.route_to("phases");

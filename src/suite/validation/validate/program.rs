@@ -8,12 +8,12 @@ use crate::names::Role;
 use crate::spec::FaultSpec;
 use crate::spec::republish::RepublishSpec;
 use crate::spec::rolling_restart::RollingRestartSpec;
-use crate::suite::model::WorkerSpec;
-use crate::suite::problem::ProblemDetails;
-use crate::suite::program::ServiceSpec;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::definition::model::WorkerSpec;
+use crate::suite::definition::program::ServiceSpec;
+use crate::suite::loading::problem::ProblemDetails;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 pub(super) fn validate(
     validator: &mut Validator,

@@ -2,11 +2,11 @@
 
 use crate::names::Role;
 use crate::spec::FaultSpec;
-use crate::suite::program::ServiceSpec;
-use crate::suite::request::{RequestLine, check_header};
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::definition::program::ServiceSpec;
+use crate::suite::definition::request::{RequestLine, check_header};
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 pub(super) fn validate(
     validator: &mut Validator,

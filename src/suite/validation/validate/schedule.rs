@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::checks::state::StateSpec;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 pub(super) fn validate(validator: &mut Validator, route: &YamlPath, spec: &StateSpec) {
     if !spec.overlaps.is_empty() {

@@ -8,11 +8,11 @@ use super::bounds::{Bounds, NOT_LOAD_HELP};
 use super::{options, workers};
 use crate::names::BrokerKind;
 use crate::spec::script::Script;
+use crate::suite::definition::model::{ResourcePresence, SubscriptionType};
 use crate::suite::definition::script::{MAX_EVENTS, MAX_STEPS};
-use crate::suite::model::{ResourcePresence, SubscriptionType};
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 const RANGE_HELP: &str = "use a value in that range";
 

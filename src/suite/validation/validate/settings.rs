@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 
 use crate::names::BrokerKind;
-use crate::suite::notation;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::loading::notation;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 /// The values that a setting takes.
 #[derive(Clone, Copy)]

@@ -3,12 +3,12 @@
 
 use crate::spec::EventRef;
 use crate::spec::stall::StallEnd;
-use crate::suite::handler::{HandlerAction, rules_matching_event};
-use crate::suite::model::WorkerSpec;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
-use crate::suite::vocabulary::ack_timeout_option;
+use crate::suite::definition::handler::{HandlerAction, rules_matching_event};
+use crate::suite::definition::model::WorkerSpec;
+use crate::suite::definition::vocabulary::ack_timeout_option;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 // A stall beyond either of these limits is taken to be a mistake.
 const MAX_PERCENT: u32 = 1000;

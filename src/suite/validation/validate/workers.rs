@@ -5,15 +5,17 @@ use super::bounds::{Bounds, MAX_COUNT, NOT_LOAD_HELP, ONE_MACHINE_HELP};
 use super::options::{self, WorkerOptions};
 use super::{handler, outbox, program};
 use crate::names::{BrokerKind, Role};
-use crate::suite::model::{
+use crate::suite::definition::model::{
     DeadLetterMode, Destination, OnDeadLetterFailure, SubscriptionType, WorkerSpec, WorkloadSubset,
 };
-use crate::suite::problem::{ProblemDetails, suggest};
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
-use crate::suite::vocabulary::patterns;
-use crate::suite::workload_subset::{first_unpublished_event, includes_repeat_publishes};
+use crate::suite::definition::vocabulary::patterns;
+use crate::suite::definition::workload_subset::{
+    first_unpublished_event, includes_repeat_publishes,
+};
+use crate::suite::loading::problem::{ProblemDetails, suggest};
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 pub(super) const PROCESS_COUNT: Bounds =
     Bounds { label: "worker processes", min: 1, max: 64, help: ONE_MACHINE_HELP };

@@ -4,10 +4,10 @@
 //! rounds numbers, drops -0.0, writes maps in random order and names no field in its errors.
 
 mod bundled;
-mod compile;
+pub(crate) mod compile;
 mod descriptor_set;
 mod field;
-mod patch;
+pub(crate) mod patch;
 mod read;
 mod roots;
 mod scalar;

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::super::error::LoadError;
 use super::super::files::read_text;
-use crate::suite::parse::parse_document_with_line;
+use crate::suite::loading::parse::parse_document_with_line;
 
 /// The roots of the modules and workspaces above a file, nearest first.
 pub(super) fn buf_roots(file: &Path) -> Result<Vec<PathBuf>, LoadError> {

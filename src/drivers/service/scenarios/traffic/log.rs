@@ -9,11 +9,11 @@ use crate::drivers::generated::traffic::Traffic;
 use crate::names::{BrokerKind, TopicRole};
 use crate::spec::FaultSpec;
 use crate::spec::admin::{AdminAction, AdminSpec};
-use crate::suite::handler::EventSelector;
-use crate::suite::model::{
+use crate::suite::definition::handler::EventSelector;
+use crate::suite::definition::model::{
     PhaseEndCondition, RepeatPayload, RepeatPublish, WorkerSpec, WorkloadSubset,
 };
-use crate::suite::workload::{AttributeRule, PublishAttribute};
+use crate::suite::definition::workload::{AttributeRule, PublishAttribute};
 
 /// Longer than the usual timeouts of a poll, which are up to 30 s.
 pub(super) const IDLE_GAP_S: u32 = 35;

@@ -24,8 +24,8 @@ use crate::spec::FaultSpec;
 use crate::spec::duration::DurationSpec;
 use crate::spec::interaction::{Action, InteractionFault};
 use crate::spec::rolling_restart::RollingRestartSpec;
-use crate::suite::handler::EventSelector;
-use crate::suite::model::{RepeatPayload, RepeatPublish};
+use crate::suite::definition::handler::EventSelector;
+use crate::suite::definition::model::{RepeatPayload, RepeatPublish};
 
 pub(in crate::drivers::service) const TRAFFIC_PREFIX: &str = "traffic-";
 pub(in crate::drivers::service) const CRASH_SUFFIX: &str = "-killed";

@@ -1,11 +1,11 @@
 //! Sends HTTP requests to the services of a unit: its events, in place of a producer, and the
 //! requests that prepare a service for them.
 
-pub(in crate::run) mod attribution;
+pub(crate) mod attribution;
 mod connection;
 mod error;
-pub(in crate::run) mod preparation;
-pub(in crate::run) mod sender;
+pub(crate) mod preparation;
+pub(crate) mod sender;
 mod template;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,8 +20,8 @@ use crate::names::interaction::Interaction;
 use crate::proxy::UnitConnections;
 use crate::run::context::UnitContext;
 use crate::spec::cut::ServerRole;
-use crate::suite::program::ServiceSpec;
-use crate::suite::request::RequestLine;
+use crate::suite::definition::program::ServiceSpec;
+use crate::suite::definition::request::RequestLine;
 use crate::wire::generated_ids::GeneratedIds;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -25,7 +25,7 @@ use crate::run::workload::{self, Publish};
 use crate::spec::FaultSpec;
 use crate::spec::cut::ServerRole;
 use crate::spec::interaction::Action;
-use crate::suite::workload::PublishAttribute;
+use crate::suite::definition::workload::PublishAttribute;
 use crate::wait::{self, PollOutcome};
 
 /// Each connection of a pool can fail once after an outage.

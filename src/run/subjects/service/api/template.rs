@@ -9,8 +9,8 @@ use crate::evidence::event::Process;
 use crate::evidence::secrets::{register_sample, resolve_references};
 use crate::run::context::UnitContext;
 use crate::run::workload;
-use crate::suite::request::is_framing_header;
-use crate::suite::template::COMMAND_PLACEHOLDERS;
+use crate::suite::definition::request::is_framing_header;
+use crate::suite::definition::template::COMMAND_PLACEHOLDERS;
 use crate::wire::generated_ids::json_fields;
 
 const SETUP_START: &str = "{setup:";

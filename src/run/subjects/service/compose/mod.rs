@@ -4,12 +4,12 @@
 //! the replaced services. Each container also has the runner's ports on its own loopback,
 //! because Kafka advertises such an address and the placeholders use them.
 
-pub(in crate::run) mod clients;
+pub(crate) mod clients;
 mod database;
 mod host;
 mod listeners;
 mod selection;
-pub(in crate::run) mod stores;
+pub(crate) mod stores;
 mod tunnel;
 
 use std::collections::BTreeMap;
@@ -48,8 +48,8 @@ use crate::proxy::incoming::Incoming;
 use crate::run::context::{UnitContext, abort};
 use crate::run::servers::BootSetup;
 use crate::run::triggers::http::Endpoints;
-use crate::suite::compose::container_placeholder;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::compose::container_placeholder;
+use crate::suite::definition::program::ServiceSpec;
 
 /// As defaults, these would mix with the addresses and the login of the Compose file.
 const LIBPQ_VARIABLES: [&str; 5] = ["PGHOST", "PGPORT", "PGDATABASE", "PGUSER", "PGPASSWORD"];

@@ -5,8 +5,8 @@ use crate::containers::compose::error::ComposeError;
 use crate::containers::compose::stack::{OldService, Replacement, Selection, Stack};
 use crate::names::BrokerKind;
 use crate::plan::Unit;
-use crate::suite::compose::container_placeholder;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::compose::container_placeholder;
+use crate::suite::definition::program::ServiceSpec;
 
 /// Why a unit cannot run its Compose project.
 #[derive(Debug, thiserror::Error)]

@@ -16,7 +16,7 @@ use crate::containers::compose::stack::Stack;
 use crate::env::EnvError;
 use crate::plan::Unit;
 use crate::proxy::incoming::Incoming;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 pub(super) struct Tunnel {
     pub incoming: Incoming,

@@ -1,9 +1,9 @@
 //! Services that pass events to each other: their start, the topics between them, and the copies
 //! that a fault appends to those topics.
 
-pub(in crate::run) mod copies;
+pub(crate) mod copies;
 pub(super) mod start;
-pub(in crate::run) mod subscriptions;
+pub(crate) mod subscriptions;
 
 use super::topics;
 use crate::names::Role;

@@ -22,7 +22,7 @@ use crate::run::feed::inputs::Inputs;
 use crate::run::subjects::service::table_writes::judged_tables;
 use crate::run::subjects::service::{api, consumption, quiescence};
 use crate::run::subjects::worker::start_message;
-use crate::suite::model::WorkerSpec;
+use crate::suite::definition::model::WorkerSpec;
 use crate::wait::{self, PollOutcome};
 use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
 use crate::workers::protocol::{FromWorker, TargetConfig, ToWorker, WorkItem};

@@ -31,7 +31,7 @@ use crate::run::triggers::interaction;
 use crate::run::user_data;
 use crate::spec::FaultSpec;
 use crate::spec::admin::AdminAction;
-use crate::suite::workload::PublishAttribute;
+use crate::suite::definition::workload::PublishAttribute;
 use crate::wait::{self, Deadline, PollOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

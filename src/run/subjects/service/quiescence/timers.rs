@@ -15,7 +15,7 @@ use crate::plan::Unit;
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::table_writes::judged_tables;
 use crate::run::supervisor_state::SupervisorState;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 /// The programs of the bursts that have waited for a timer in vain. Neither later bursts nor later
 /// rounds of `--watch` spend that time again.

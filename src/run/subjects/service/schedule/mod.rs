@@ -1,7 +1,7 @@
 //! Runs an overlap or a witness run: publishes its steps one at a time, holds or alternates the
 //! events of each pair, and records the state after each step.
 
-pub(in crate::run) mod frames;
+pub(crate) mod frames;
 mod gate;
 
 use std::collections::BTreeSet;

@@ -20,8 +20,8 @@ use crate::names::BrokerKind;
 use crate::run::context::UnitContext;
 use crate::run::feed::inputs::Inputs;
 use crate::run::subjects::service::compose;
-use crate::suite::model::Topology;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::model::Topology;
+use crate::suite::definition::program::ServiceSpec;
 use crate::wire::Frame;
 
 /// Pulsar may delete messages that no subscription retains.

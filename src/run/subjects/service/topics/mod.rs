@@ -2,7 +2,7 @@
 //! with the `state` check, and `try` completes its settings from the record that it writes.
 
 mod creation;
-pub(in crate::run) mod error_paths;
+pub(crate) mod error_paths;
 pub(super) mod internal;
 mod leases;
 mod pattern;

@@ -7,7 +7,7 @@ use crate::names::BrokerKind;
 use crate::names::unique_names::split_around;
 use crate::plan::Unit;
 use crate::run::context::UnitContext;
-use crate::suite::program::ServiceSpec;
+use crate::suite::definition::program::ServiceSpec;
 
 const DEFAULT_NAMESPACE: &str = "public/default/";
 const NON_PERSISTENT: &str = "non-persistent://";

@@ -6,12 +6,12 @@ use crate::names::{BrokerKind, serialized_name};
 use crate::spec::interaction::{Action as FaultAction, RequestFaultError};
 use crate::spec::restart::ShutdownMode;
 use crate::spec::script::{Action, MAX_CONSUMERS, Script, Step};
+use crate::suite::definition::model::{SubscriptionType, Topology};
 use crate::suite::definition::script::MAX_EVENTS;
-use crate::suite::model::{SubscriptionType, Topology};
-use crate::suite::problem::closest_match;
-use crate::suite::rule::Rule;
-use crate::suite::source::YamlPath;
-use crate::suite::validator::Validator;
+use crate::suite::loading::problem::closest_match;
+use crate::suite::loading::source::YamlPath;
+use crate::suite::validation::rule::Rule;
+use crate::suite::validation::validator::Validator;
 
 /// Why a script cannot have a step.
 struct Conflict {

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use crate::suite::model::ResourcePresence;
+use crate::suite::definition::model::ResourcePresence;
 use crate::suite::{LoadedFiles, load, validate};
 
 const SUITE: &str = "\

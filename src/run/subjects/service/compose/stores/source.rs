@@ -14,7 +14,7 @@ use crate::env::EnvError;
 use crate::evidence::event::table::Table;
 use crate::names::Cause;
 use crate::run::context::{UnitContext, abort};
-use crate::suite::compose::container_placeholder;
+use crate::suite::definition::compose::container_placeholder;
 
 pub(in crate::run) struct StoreTables<'a>(pub &'a UnitContext);
 
