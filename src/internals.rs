@@ -3,13 +3,26 @@
 //! They are no part of the library's interface. The compiler cannot tell whether an item in this
 //! list is used, so remove each one together with its last import.
 
-pub use crate::checks::drained::DrainedSpec;
-pub use crate::checks::effects::EffectsSpec;
+pub use crate::checks::events::drained::DrainedSpec;
+pub use crate::checks::events::effects::EffectsSpec;
 pub use crate::checks::queries::audited_changes;
+pub use crate::checks::spec::admin::{AdminAction, AdminSpec};
+pub use crate::checks::spec::barrier::BarrierSpec;
+pub use crate::checks::spec::cut::{Bandwidth, CutSpec, CutTrigger, NetworkFault, ServerRole};
+pub use crate::checks::spec::duration::DurationSpec;
+pub use crate::checks::spec::frame::{
+    AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec, FrameTrigger,
+};
+pub use crate::checks::spec::freeze::FreezeSpec;
+pub use crate::checks::spec::kill::{AfterKill, KillSpec};
+pub use crate::checks::spec::restart::{RestartSpec, RestartTarget, ShutdownMode, Takedown};
+pub use crate::checks::spec::stall::{StallEnd, StallSpec};
+pub use crate::checks::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome, UpgradeSide};
+pub use crate::checks::spec::withhold::{WithheldResource, WithholdSpec};
+pub use crate::checks::spec::{EventRef, FailpointTrigger, FaultSpec};
 pub use crate::checks::{
     AlwaysOn, Bound, CHECKS, CheckSpec, Finding, FindingResult, Pin, PinSubject, Scope, check_names,
 };
-pub use crate::crash::{SweepMode, plan_crash_points, plan_recording, recorded_round_trips};
 pub use crate::evidence::History;
 pub use crate::evidence::cursor::{Cursor, EntryId, SharePartitionState};
 pub use crate::evidence::event::{
@@ -25,6 +38,7 @@ pub use crate::names::{
     BrokerKind, CallOutcome, EventSet, EvidenceSource, Failpoint, ID_PATTERN, Level, Operation,
     Properties, Role, RowStatus, ServerKind, TopicRole, serialized_name,
 };
+pub use crate::plan::crash::{SweepMode, plan_crash_points, plan_recording, recorded_round_trips};
 pub use crate::plan::{
     Cell, ClientPin, ComputedWait, ControlRef, CrashPoint, Expectation, FrameSide, KnownIssue,
     LeaseKind, PLAN_VERSION, RepeatedRuns, ServerKey, Unit, UnitRole,
@@ -44,20 +58,6 @@ pub use crate::reports::logs::{LogTail, tails as log_tails};
 pub use crate::reports::markdown::render as render_markdown;
 pub use crate::reports::{Diagnostics, write_all as write_reports};
 pub use crate::saved::{read_evidence, read_plan};
-pub use crate::spec::admin::{AdminAction, AdminSpec};
-pub use crate::spec::barrier::BarrierSpec;
-pub use crate::spec::cut::{Bandwidth, CutSpec, CutTrigger, NetworkFault, ServerRole};
-pub use crate::spec::duration::DurationSpec;
-pub use crate::spec::frame::{
-    AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec, FrameTrigger,
-};
-pub use crate::spec::freeze::FreezeSpec;
-pub use crate::spec::kill::{AfterKill, KillSpec};
-pub use crate::spec::restart::{RestartSpec, RestartTarget, ShutdownMode, Takedown};
-pub use crate::spec::stall::{StallEnd, StallSpec};
-pub use crate::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome, UpgradeSide};
-pub use crate::spec::withhold::{WithheldResource, WithholdSpec};
-pub use crate::spec::{EventRef, FailpointTrigger, FaultSpec};
 pub use crate::suite::definition::control_spec::Defect;
 pub use crate::suite::definition::deviations::{DeviationFrequency, DeviationsFile};
 pub use crate::suite::definition::effective_scenario::EffectiveScenario;

@@ -23,14 +23,6 @@
     allow(dead_code, unreachable_pub, unused_imports)
 )]
 
-// The modules, lowest layer first. Each may use only those above it in this list.
-#[cfg(test)]
-mod manual;
-
-mod erased;
-
-mod user_file;
-
 mod names;
 
 mod wait;
@@ -38,10 +30,6 @@ mod wait;
 mod wire;
 
 mod evidence;
-
-mod completion;
-
-mod spec;
 
 mod checks;
 
@@ -51,9 +39,6 @@ mod suite;
 
 #[cfg(not(checks_only))]
 mod plan;
-
-#[cfg(not(checks_only))]
-mod crash;
 
 #[cfg(not(checks_only))]
 mod verdict;

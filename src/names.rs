@@ -4,12 +4,15 @@
 pub(crate) mod action;
 pub(crate) mod address;
 pub(crate) mod client_setting;
+pub(crate) mod erased;
 pub(crate) mod event_id;
 pub(crate) mod id_scope;
 pub(crate) mod identity;
 pub(crate) mod interaction;
 pub(crate) mod kafka_versions;
 pub(crate) mod key_filter;
+#[cfg(test)]
+pub(crate) mod manual;
 pub(crate) mod message_time;
 pub(crate) mod properties;
 pub(crate) mod pulsar_node;
@@ -18,6 +21,7 @@ pub(crate) mod setting_names;
 pub(crate) mod setup_failure;
 pub(crate) mod syntax;
 pub(crate) mod unique_names;
+pub(crate) mod user_file;
 
 use std::collections::BTreeMap;
 use std::fmt;

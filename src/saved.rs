@@ -7,6 +7,7 @@ pub(crate) mod limit;
 pub(crate) mod parts;
 mod service_result;
 mod shards;
+pub(crate) mod verify;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -19,13 +20,13 @@ use serde_json::{Map, Value};
 
 use self::digests::{DIGESTS_KEY, VerdictDigests};
 use self::limit::SizeLimit;
-use crate::erased;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::hashing::{root_hash, sha256_of_file};
 use crate::evidence::limits::checked_file_size;
 use crate::evidence::source::{HistoryFiles, UnusableHistory};
 use crate::evidence::store::find_history;
+use crate::names::erased;
 use crate::plan::{PLAN_VERSION, Plan};
 use crate::reports::service::facts::{FACTS_VERSION, ServiceFacts};
 use crate::verdict::{REVISION, RunRecord, RunReport, UnitRun};

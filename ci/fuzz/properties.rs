@@ -18,7 +18,7 @@ mod properties;
 #[path = "../../src/plan/server_config/types.rs"]
 mod types;
 #[allow(dead_code, unused_imports)]
-#[path = "../../src/user_file/mod.rs"]
+#[path = "../../src/names/user_file/mod.rs"]
 mod user_file;
 
 /// The path under which `client_properties` finds this module in the library.

@@ -13,10 +13,14 @@ mod id_location;
 #[path = "../../src/suite/definition/template.rs"]
 mod template;
 #[allow(dead_code, unused_imports)]
-#[path = "../../src/user_file/mod.rs"]
+#[path = "../../src/names/user_file/mod.rs"]
 mod user_file;
 
 /// The paths under which `export` finds these modules in the library.
+mod names {
+    pub(crate) use crate::user_file;
+}
+
 mod suite {
     pub(crate) mod definition {
         pub(crate) use crate::{id_location, template};

@@ -7,10 +7,14 @@ mod chance;
 mod codec;
 mod harness;
 #[allow(dead_code, unused_imports)]
-#[path = "../../src/user_file/mod.rs"]
+#[path = "../../src/names/user_file/mod.rs"]
 mod user_file;
 
 /// The paths under which `codec` finds these in the library. `suites.rs` fuzzes the YAML parser.
+mod names {
+    pub(crate) use crate::user_file;
+}
+
 mod suite {
     pub(crate) mod loading {
         pub(crate) mod problem {

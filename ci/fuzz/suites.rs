@@ -5,7 +5,7 @@ mod chance;
 mod damage;
 mod forms;
 #[allow(dead_code, unused_imports)]
-#[path = "../../src/user_file/mod.rs"]
+#[path = "../../src/names/user_file/mod.rs"]
 mod user_file;
 
 use std::collections::BTreeSet;

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use async_trait::async_trait;
 
 use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, StoredMessage, UnitNames};
+use crate::checks::spec::admin::AdminAction;
+use crate::checks::spec::withhold::WithheldResource;
 use crate::evidence::cursor::{Cursor, SharePartitionState};
 use crate::evidence::event::{LogEntry, TopicCounts};
 use crate::names::{BrokerKind, LogCoordinates, Position, TopicRole};
-use crate::spec::admin::AdminAction;
-use crate::spec::withhold::WithheldResource;
 use crate::suite::definition::model::Topology;
 
 /// A cursor names no topic, so the Kafka partitions of the second topic are numbered from here, and

@@ -28,11 +28,11 @@ pub(crate) use adapters::InvalidSetting;
 pub use adapters::{connect, server_spec};
 use async_trait::async_trait;
 
+use crate::checks::spec::admin::AdminAction;
+use crate::checks::spec::withhold::WithheldResource;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{LogEntry, TopicCounts};
 use crate::names::{BrokerKind, EvidenceSource, TopicRole};
-use crate::spec::admin::AdminAction;
-use crate::spec::withhold::WithheldResource;
 use crate::suite::definition::model::Topology;
 
 /// The names of one unit's topics, groups and subscriptions on the broker.

@@ -8,11 +8,11 @@ use async_trait::async_trait;
 use tokio::sync::Notify;
 
 use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, StoredMessage, UnitNames};
+use crate::checks::spec::admin::AdminAction;
+use crate::checks::spec::withhold::WithheldResource;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{LogEntry, TopicCounts};
 use crate::names::{BrokerKind, TopicRole};
-use crate::spec::admin::AdminAction;
-use crate::spec::withhold::WithheldResource;
 use crate::suite::definition::model::Topology;
 
 /// The timeout that [`Broker`] documents.

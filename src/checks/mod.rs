@@ -11,74 +11,28 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use self::caveat::Caveat;
+// `checks!` finds each check in the module with its YAML name.
+use self::{events::*, service as state};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::swap::ServerUpgradePath;
 use crate::evidence::History;
 use crate::evidence::event::Process;
 use crate::names::{EvidenceSource, Role, ServerKind};
-use crate::spec::FaultSpec;
-use crate::spec::swap::ServerUpgradePath;
 
-pub(crate) mod aborted_reads;
-pub(crate) mod acknowledged;
-pub(crate) mod agrees;
-pub(crate) mod announced;
-pub(crate) mod answers;
-pub(crate) mod balance;
 mod bound;
 pub(crate) mod caveat;
-pub(crate) mod charges;
-mod compaction;
-pub(crate) mod confirmed;
-pub(crate) mod conserved;
-pub(crate) mod dead_letters;
-pub(crate) mod deliveries;
-pub(crate) mod disposition;
-pub(crate) mod drained;
-pub(crate) mod effects;
-pub(crate) mod envelope;
-pub(crate) mod exercised;
+pub(crate) mod completion;
+pub(crate) mod events;
 pub(crate) mod fault_windows;
 mod finding;
-pub(crate) mod gaps;
-pub(crate) mod gives_up;
-pub(crate) mod hot_loop;
-pub(crate) mod issued;
-pub(crate) mod late_redeliveries;
-pub(crate) mod links_only;
-pub(crate) mod lookups;
-pub(crate) mod lost;
-pub(crate) mod messages;
 mod missing;
-pub(crate) mod not_advanced;
-pub(crate) mod not_redelivered;
-pub(crate) mod numbers;
-pub(crate) mod offsets;
-pub(crate) mod order;
-pub(crate) mod outages;
-pub(crate) mod outbox_status;
-pub(crate) mod overlap;
-pub(crate) mod preserved_fields;
-pub(crate) mod progress;
-pub(crate) mod promises;
-pub(crate) mod published;
 pub(crate) mod queries;
-pub(crate) mod reads;
-pub(crate) mod reconciled;
-pub(crate) mod recovery;
-pub(crate) mod redelivery_counts;
-pub(crate) mod redrive_known;
-pub(crate) mod required_properties;
 mod runner_stalls;
-pub(crate) mod service_pause;
-pub(crate) mod settled;
-pub(crate) mod state;
-pub(crate) mod statements;
-pub(crate) mod sums;
-pub(crate) mod survives;
-pub(crate) mod takes_over;
+pub(crate) mod script;
+pub(crate) mod service;
+pub(crate) mod spec;
 #[cfg(test)]
 mod tests;
-pub(crate) mod unretained;
-pub(crate) mod within_limit;
 
 pub use bound::Bound;
 pub(crate) use finding::{format_count, format_fault, format_ids, merge_slices, source_label};
@@ -456,10 +410,10 @@ impl AlwaysOn {
 
     fn check(self) -> &'static dyn Check {
         match self {
-            Self::Published => &published::Published,
-            Self::Settled => &settled::Settled,
-            Self::LinksOnly => &links_only::LinksOnly,
-            Self::HotLoop => &hot_loop::HotLoop,
+            Self::Published => &events::published::Published,
+            Self::Settled => &events::settled::Settled,
+            Self::LinksOnly => &events::links_only::LinksOnly,
+            Self::HotLoop => &events::hot_loop::HotLoop,
         }
     }
 

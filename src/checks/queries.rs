@@ -8,6 +8,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde::Deserialize;
 
 use super::{Missing, Scope};
+use crate::checks::spec::chaos::ChaosSpec;
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{
@@ -16,7 +17,6 @@ use crate::evidence::event::{
 use crate::names::{
     CallOutcome, Failpoint, LogCoordinates, Operation, Position, Role, RowStatus, TopicRole,
 };
-use crate::spec::chaos::ChaosSpec;
 
 /// An event id, and a consumer group or subscription that must process the event.
 pub(crate) type EventAndDestination = (String, String);

@@ -15,10 +15,10 @@ use crate::env::checkout;
 /// The environment variable that sets `--workers` for all commands.
 pub(crate) const WORKERS_VARIABLE: &str = "ACKPROOF_WORKERS";
 /// The environment variable that sets `--images` for all commands.
-pub(super) const IMAGES_VARIABLE: &str = "ACKPROOF_IMAGES";
+pub(crate) const IMAGES_VARIABLE: &str = "ACKPROOF_IMAGES";
 
 /// The problem of an invalid `ACKPROOF_IMAGES`.
-pub(super) fn images_variable_problem() -> Option<String> {
+pub(crate) fn images_variable_problem() -> Option<String> {
     let value = std::env::var_os(IMAGES_VARIABLE).filter(|value| !value.is_empty())?;
     let value = value.to_string_lossy();
     let is_invalid = <ImageChoice as ValueEnum>::from_str(&value, false).is_err();
@@ -26,12 +26,12 @@ pub(super) fn images_variable_problem() -> Option<String> {
 }
 
 /// The words of a command line before the command of a service.
-pub(super) fn options_of(words: &[OsString]) -> &[OsString] {
+pub(crate) fn options_of(words: &[OsString]) -> &[OsString] {
     words.split(|word| word == "--").next().unwrap_or_default()
 }
 
 /// The value of an option such as `--out`. Unlike clap, it also reads an invalid command line.
-pub(super) fn option_value<'a>(words: &'a [OsString], option: &str) -> Option<&'a OsStr> {
+pub(crate) fn option_value<'a>(words: &'a [OsString], option: &str) -> Option<&'a OsStr> {
     let options = options_of(words);
     options.iter().enumerate().find_map(|(index, word)| {
         match word.as_bytes().strip_prefix(option.as_bytes())? {

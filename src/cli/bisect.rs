@@ -13,7 +13,7 @@ use crate::evidence::secrets::redact;
 use crate::suite::loading::notation;
 
 #[derive(Debug, Args)]
-pub(super) struct BisectArguments {
+pub(crate) struct BisectArguments {
     /// Bisect this server or client library, named as for `--pin`.
     name: String,
     /// Start from this version, which passes.
@@ -52,7 +52,7 @@ fn parse_max_runs(text: &str) -> Result<u32, &'static str> {
     runs.ok_or("expected an integer from 1 to 500")
 }
 
-pub(super) async fn run(arguments: BisectArguments) -> Result<u8, Error> {
+pub(crate) async fn run(arguments: BisectArguments) -> Result<u8, Error> {
     let BisectArguments { name, good, bad, versions, max_runs, .. } = arguments;
     let selection = arguments.selection.into_selection(arguments.planning);
     let options = arguments.execution.into_run_options(arguments.out);

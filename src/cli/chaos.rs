@@ -2,7 +2,7 @@
 
 mod options;
 
-pub(super) use self::options::ChaosArguments;
+pub(crate) use self::options::ChaosArguments;
 use super::{exit, output, run_reports};
 use crate::drivers::Error;
 use crate::drivers::chaos::ChaosResults;
@@ -12,7 +12,7 @@ use crate::drivers::vary::Search;
 use crate::evidence::secrets::redact;
 use crate::reports::ci_log::Syntax;
 
-pub(super) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
+pub(crate) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
     let manifests = worker_dirs::manifests(&arguments.shared.workers, "--workers")?;
     if arguments.is_vary() {
         return vary(arguments, &manifests).await;

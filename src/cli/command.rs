@@ -260,7 +260,7 @@ pub fn definition() -> clap::Command {
 
 /// An empty variable counts as unset. An invalid one is left to [`check_images_variable`], because
 /// clap's error would name only the option.
-pub(super) fn parser() -> clap::Command {
+pub(crate) fn parser() -> clap::Command {
     let is_unusable = |name: &OsStr| {
         std::env::var_os(name).is_some_and(|value| value.is_empty())
             || (name == IMAGES_VARIABLE && images_variable_problem().is_some())

@@ -7,12 +7,12 @@ use std::path::PathBuf;
 
 use super::{exit, merge, output};
 use crate::evidence::source::HistorySource;
+use crate::names::user_file::real_path;
 use crate::reports::ci_log::Syntax;
 use crate::reports::client_comparison::{ClientComparison, ComparisonRow};
 use crate::reports::json;
 use crate::saved::combine;
 use crate::saved::parts::SavedRun;
-use crate::user_file::real_path;
 use crate::verdict::CellReport;
 use crate::verdict::client_behaviour::ClientBehaviour;
 

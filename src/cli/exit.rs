@@ -12,6 +12,6 @@ pub(crate) const INCONCLUSIVE: u8 = 3;
 pub(crate) const INTERRUPTED: u8 = 130;
 
 /// Turns `OK` into `INCONCLUSIVE`, and keeps any other code.
-pub(super) fn at_least_inconclusive(code: u8) -> u8 {
+pub(crate) fn at_least_inconclusive(code: u8) -> u8 {
     if code == OK { INCONCLUSIVE } else { code }
 }

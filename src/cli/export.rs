@@ -15,7 +15,7 @@ use crate::suite::reference::schema::FileKind;
 use crate::verdict::command::shell_quote;
 
 #[derive(Debug, Args)]
-pub(super) struct Arguments {
+pub(crate) struct Arguments {
     /// Export the suites, only their pins.yaml, the example worker, or a built-in worker.
     #[arg(value_parser = choices())]
     what: String,
@@ -29,7 +29,7 @@ fn choices() -> PossibleValuesParser {
 }
 
 /// Writes the files and returns a summary with the command that uses them.
-pub(super) fn export(arguments: &Arguments) -> Result<String, Problem> {
+pub(crate) fn export(arguments: &Arguments) -> Result<String, Problem> {
     let dir_or = |default: &str| arguments.dir.clone().unwrap_or_else(|| PathBuf::from(default));
     let (source, destination, command) = match arguments.what.as_str() {
         "suites" => (String::from("suites"), dir_or("suites"), "run"),

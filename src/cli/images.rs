@@ -24,7 +24,7 @@ use crate::run::servers::{BootSetup, Lease, NO_ADDRESSES, ServerPool, server_spe
 
 /// What to do with the images once they are available.
 #[derive(Debug, Args)]
-pub(super) struct ImageAction {
+pub(crate) struct ImageAction {
     /// Start all servers in parallel, report their startup times, then remove them.
     #[arg(long)]
     boot: bool,
@@ -34,7 +34,7 @@ pub(super) struct ImageAction {
     lock: bool,
 }
 
-pub(super) async fn run(
+pub(crate) async fn run(
     selection: SelectionArguments,
     choice: ImageChoice,
     action: &ImageAction,

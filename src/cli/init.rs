@@ -35,7 +35,7 @@ const PARTITIONS: &str = "      partitions: 3\n";
 const KAFKA_OPTIONS: &str = "options: {kafka:";
 
 #[derive(Debug, Args)]
-pub(super) struct DraftArguments {
+pub(crate) struct DraftArguments {
     /// Draft ./ackproof.yaml from this Compose file, instead of creating a suite (repeatable).
     /// Without FILE, use the one in this directory.
     #[arg(long, value_name = "FILE", num_args = 0..=1)]
@@ -58,7 +58,7 @@ pub struct InitOptions {
 }
 
 /// Creates a suite or a service file, and returns a summary.
-pub(super) fn run(
+pub(crate) fn run(
     dir: &Path,
     options: InitOptions,
     draft: &DraftArguments,
@@ -74,7 +74,7 @@ fn existing_service_file() -> Option<&'static str> {
     FILE_NAMES.into_iter().find(|name| Path::new(name).symlink_metadata().is_ok())
 }
 
-pub(super) fn default_compose_file() -> Option<&'static str> {
+pub(crate) fn default_compose_file() -> Option<&'static str> {
     DEFAULT_NAMES.into_iter().find(|name| Path::new(name).is_file())
 }
 
@@ -260,7 +260,7 @@ pub fn init(dir: &Path, options: InitOptions) -> Result<String, Problem> {
 }
 
 /// Fails unless the path is missing or an empty directory. An unreadable directory also fails.
-pub(super) fn require_vacant(path: &Path, help: &str) -> Result<(), Problem> {
+pub(crate) fn require_vacant(path: &Path, help: &str) -> Result<(), Problem> {
     let is_vacant = match fs::read_dir(path) {
         Ok(mut entries) => entries.next().is_none(),
         Err(error) => error.kind() == io::ErrorKind::NotFound,
@@ -277,7 +277,7 @@ pub(super) fn require_vacant(path: &Path, help: &str) -> Result<(), Problem> {
     Err(Problem::in_file(Rule::OccupiedFolder, &path.display().to_string(), details))
 }
 
-pub(super) fn write_problem(path: &Path, error: &io::Error) -> Problem {
+pub(crate) fn write_problem(path: &Path, error: &io::Error) -> Problem {
     let message = format!("cannot write the file: {error}");
     let details = ProblemDetails::new(message).help("choose a writable directory".to_owned());
     Problem::in_file(Rule::UnreadableFile, &path.display().to_string(), details)

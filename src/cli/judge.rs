@@ -4,7 +4,6 @@
 use std::path::Path;
 
 use super::verify::StoredDocument;
-use super::verify::rejudge::RejudgedRun;
 use super::{exit, merge, output};
 use crate::drivers::pipeline::directory_lock::DirectoryLock;
 use crate::drivers::pipeline::output_dir;
@@ -12,6 +11,7 @@ use crate::reports::{self, JSON_FILE};
 use crate::saved::EvidenceError;
 use crate::saved::limit::SizeLimit;
 use crate::saved::parts::SavedRun;
+use crate::saved::verify::rejudge::RejudgedRun;
 
 /// The new name of a report that does not match the evidence.
 const BACKUP_FILE: &str = "report.json.former";

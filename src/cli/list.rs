@@ -181,7 +181,7 @@ fn requirement(clause: &str) -> &'static str {
 }
 
 /// Aligns the rows in columns, without trailing spaces.
-pub(super) fn format_table<const N: usize>(header: [&str; N], rows: &[[String; N]]) -> String {
+pub(crate) fn format_table<const N: usize>(header: [&str; N], rows: &[[String; N]]) -> String {
     let width = |column: usize| {
         let lengths = rows.iter().map(|row| row[column].chars().count());
         lengths.chain([header[column].len()]).max().unwrap_or_default()

@@ -6,7 +6,7 @@ use clap::Command;
 use clap_mangen::Man;
 
 /// Writes the page as roff.
-pub(super) fn write(out: &mut dyn Write) -> io::Result<()> {
+pub(crate) fn write(out: &mut dyn Write) -> io::Result<()> {
     let mut command = super::command::definition().disable_help_subcommand(true);
     command.build();
     let man = Man::new(command.clone());

@@ -53,7 +53,7 @@ fn replace_earlier_reports(out: &Path, message: &str) -> io::Result<()> {
 }
 
 /// Prints the shards that a merged run lacks, which make a success inconclusive.
-pub(super) fn require_shards(dir: &Path, run: &SavedRun, code: u8) -> u8 {
+pub(crate) fn require_shards(dir: &Path, run: &SavedRun, code: u8) -> u8 {
     let missing = if is_merged(dir) { combine::missing_shards(&run.parts) } else { Vec::new() };
     if missing.is_empty() {
         return code;
@@ -64,7 +64,7 @@ pub(super) fn require_shards(dir: &Path, run: &SavedRun, code: u8) -> u8 {
 
 /// For commands that do not print the run's summary: warns if the run ended early or lacks a shard.
 /// Both make a success inconclusive.
-pub(super) fn require_complete(dir: &Path, run: &SavedRun, code: u8) -> u8 {
+pub(crate) fn require_complete(dir: &Path, run: &SavedRun, code: u8) -> u8 {
     let code = require_shards(dir, run, code);
     let Some(reason) = reports::early_end_reason(&run.report) else { return code };
     output::message(&format!("{} ended early: {reason}", dir.display()));

@@ -21,7 +21,7 @@ pub(crate) fn print_result(text: &str, code: u8) -> u8 {
 }
 
 /// Like [`print_result`], for any syntax. The commands of CI systems are escaped.
-pub(super) fn print_as(syntax: Syntax, text: &str, code: u8) -> u8 {
+pub(crate) fn print_as(syntax: Syntax, text: &str, code: u8) -> u8 {
     let text = escape_commands(text.trim_end_matches('\n'), syntax);
     let mut out = io::stdout().lock();
     // An error in the implicit flush at process exit would go unnoticed.
@@ -40,7 +40,7 @@ pub(crate) fn print_json(name: &str, json: serde_json::Result<String>) -> u8 {
 }
 
 /// Prints the result of `diff` or `compare`, or its rendering error.
-pub(super) fn print_comparison(syntax: Syntax, rendered: io::Result<String>, code: u8) -> u8 {
+pub(crate) fn print_comparison(syntax: Syntax, rendered: io::Result<String>, code: u8) -> u8 {
     match rendered {
         Ok(text) => print_as(syntax, &text, code),
         Err(error) => fail(exit::INCONCLUSIVE, format!("cannot write the comparison: {error}")),
@@ -48,18 +48,18 @@ pub(super) fn print_comparison(syntax: Syntax, rendered: io::Result<String>, cod
 }
 
 /// Prints the result of a run that has just ended, and returns its exit code.
-pub(super) fn print_run(run: &FinishedRun) -> u8 {
+pub(crate) fn print_run(run: &FinishedRun) -> u8 {
     print_report(&run.report, run.service.as_ref(), &run.dir)
 }
 
 /// Prints the summary of a run whose reports are in `dir`, and returns the run's exit code.
-pub(super) fn print_report(report: &RunReport, service: Option<&ServiceResult>, dir: &Path) -> u8 {
+pub(crate) fn print_report(report: &RunReport, service: Option<&ServiceResult>, dir: &Path) -> u8 {
     let style = Style::for_stream(&io::stdout());
     let text = console::render(report, service, dir, style, progress::is_verbose());
     print_result(&text, run_exit_code(report))
 }
 
-pub(super) fn run_exit_code(report: &RunReport) -> u8 {
+pub(crate) fn run_exit_code(report: &RunReport) -> u8 {
     if report.run.cancelled { exit::INTERRUPTED } else { report.exit_code() }
 }
 
@@ -75,13 +75,13 @@ pub(crate) fn check_write(written: io::Result<()>, code: u8) -> u8 {
 }
 
 /// Prints an error message and returns `code`.
-pub(super) fn fail(code: u8, error: impl Display) -> u8 {
+pub(crate) fn fail(code: u8, error: impl Display) -> u8 {
     message(&error.to_string());
     code
 }
 
 /// Prints a driver's error and returns its exit code.
-pub(super) fn report_error(error: Error) -> u8 {
+pub(crate) fn report_error(error: Error) -> u8 {
     error.print();
     match error {
         Error::Problems(_) | Error::Environment(_) | Error::Usage(_) => exit::USAGE,
@@ -101,7 +101,7 @@ pub(crate) fn report_invalid_variables(problems: &[String]) -> u8 {
 }
 
 /// A heading with the number of entries, followed by the first of them.
-pub(super) fn format_list(heading: &str, entries: &[impl Display]) -> String {
+pub(crate) fn format_list(heading: &str, entries: &[impl Display]) -> String {
     const MAX_LISTED: usize = 40;
     let mut lines = vec![format!("{heading} ({} found)", entries.len())];
     lines.extend(entries.iter().take(MAX_LISTED).map(|entry| format!("  {entry}")));

@@ -13,7 +13,7 @@ use crate::reports::server_config;
 use crate::reports::text::escape_line;
 use crate::suite::{LoadedFiles, Problem, scenario_id};
 
-pub(super) fn run(selection: &Selection, as_json: bool) -> Result<u8, Error> {
+pub(crate) fn run(selection: &Selection, as_json: bool) -> Result<u8, Error> {
     let suites = selection.load_suites();
     let plan = selection.plan(&suites)?.plan;
     let redacted =

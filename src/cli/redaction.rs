@@ -7,7 +7,7 @@ use std::path::Path;
 use super::output;
 use crate::drivers::planning::secrets::REDACTION_VARIABLE;
 use crate::evidence::secrets;
-use crate::user_file::{self, FileKind};
+use crate::names::user_file::{self, FileKind};
 
 /// Redacts, from now on, the patterns in the file that `ACKPROOF_HIDE` names. After an error the
 /// caller must stop, or it could write the secrets that these patterns cover.
@@ -35,7 +35,7 @@ pub fn capture_environment() {
 }
 
 /// Standard error for `tracing`, which writes each event in one call.
-pub(super) struct RedactedStderr;
+pub(crate) struct RedactedStderr;
 
 impl Write for RedactedStderr {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {

@@ -10,6 +10,7 @@ use super::{exit, merge, output};
 use crate::checks::format_count;
 use crate::drivers::pipeline::directory_lock::DirectoryLock;
 use crate::drivers::pipeline::output_files;
+use crate::names::user_file::{self, FileKind, ReadError};
 use crate::names::{Outcome, serialized_name};
 use crate::reports::conformance::coverage::Coverage;
 use crate::reports::conformance::file::{ParseError, comparison_table};
@@ -23,7 +24,6 @@ use crate::reports::{checksum, write_atomically};
 use crate::saved::EvidenceError;
 use crate::saved::parts::{SavedRun, fingerprints};
 use crate::suite::loading::parse::{DocumentError, SerializeError, parse_document, to_yaml};
-use crate::user_file::{self, FileKind, ReadError};
 use crate::verdict::RunReport;
 
 #[derive(Debug, Subcommand)]
@@ -199,7 +199,7 @@ pub fn conformance_results(
     Ok(conformance_file(&run, report, implementation))
 }
 
-pub(super) fn conformance_file(
+pub(crate) fn conformance_file(
     run: &SavedRun,
     report: &RunReport,
     implementation: Implementation,

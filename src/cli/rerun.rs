@@ -14,6 +14,7 @@ use crate::drivers::planning::defaults::Suites;
 use crate::drivers::planning::worker_dirs::{self, WorkerManifests};
 use crate::drivers::planning::{RunnablePlan, client_pins, secrets};
 use crate::names::Outcome;
+use crate::names::user_file::real_path;
 use crate::plan::{Plan, Unit, ignored_options};
 use crate::saved::EvidenceError;
 use crate::saved::combine::MergeError;
@@ -22,11 +23,10 @@ use crate::suite::Problem;
 use crate::suite::definition::manifest::WorkerManifest;
 use crate::suite::loading::problem::ProblemDetails;
 use crate::suite::validation::rule::Rule;
-use crate::user_file::real_path;
 use crate::verdict::command::{shell_line, shell_quote, without_selection_options};
 
 /// Fails if the new run would replace the one that it repeats.
-pub(super) fn check_directories(dir: &Path, out: &Path) -> Result<(), Error> {
+pub(crate) fn check_directories(dir: &Path, out: &Path) -> Result<(), Error> {
     let (dir, out) = (real_path(dir), real_path(out));
     if dir == out || dir == out.join(previous_run::KEPT) || out == dir.join(previous_run::KEPT) {
         return Err(Error::usage(
@@ -56,7 +56,7 @@ fn cells_to_rerun(run: &SavedRun) -> BTreeSet<String> {
 }
 
 /// Reruns cells of the run in `dir`, prints the results and returns the exit code.
-pub(super) async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> Result<u8, Error> {
+pub(crate) async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> Result<u8, Error> {
     let (earlier, dir) =
         load_earlier(dir).map_err(|error| Error::Usage(format!("cannot rerun: {error}")))?;
     let dir = dir.as_path();

@@ -8,7 +8,7 @@ use crate::drivers::planning::RunnablePlan;
 use crate::saved;
 
 /// Runs a plan, unless it cannot be compared with the report given to `--baseline`.
-pub(super) async fn run_if_comparable(
+pub(crate) async fn run_if_comparable(
     options: &RunOptions,
     command: Vec<String>,
     runnable: &RunnablePlan,
@@ -22,7 +22,7 @@ pub(super) async fn run_if_comparable(
 }
 
 /// Runs a plan, prints the results and returns the exit code.
-pub(super) async fn run_plan(
+pub(crate) async fn run_plan(
     options: &RunOptions,
     command: Vec<String>,
     runnable: &RunnablePlan,

@@ -42,7 +42,7 @@ pub(crate) struct ExecutionArguments {
 }
 
 /// Every subcommand with `--quiet` also has `--verbose`.
-pub(super) fn add_verbose_flag(command: Command) -> Command {
+pub(crate) fn add_verbose_flag(command: Command) -> Command {
     if command.get_arguments().all(|option| option.get_long() != Some("quiet")) {
         return command;
     }
@@ -52,7 +52,7 @@ pub(super) fn add_verbose_flag(command: Command) -> Command {
     command.arg(flag.conflicts_with("quiet").help(help))
 }
 
-pub(super) fn is_verbose(matches: &ArgMatches) -> bool {
+pub(crate) fn is_verbose(matches: &ArgMatches) -> bool {
     let flag = matches.subcommand().map(|(_, options)| options.try_get_one::<bool>("verbose"));
     matches!(flag, Some(Ok(Some(true))))
 }

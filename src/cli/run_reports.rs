@@ -19,7 +19,7 @@ use crate::reports::command_result::CommandResult;
 use crate::suite::Problem;
 
 /// The default `--dir` of `chaos --vary`.
-pub(super) const VARY_DIR: &str = "ackproof-vary";
+pub(crate) const VARY_DIR: &str = "ackproof-vary";
 /// A command with one of these flags runs nothing.
 const FLAGS_WITHOUT_A_RUN: [&str; 4] = ["--list", "--print", "--help", "-h"];
 
@@ -128,14 +128,14 @@ impl Destination {
 }
 
 /// The reports of a command that has started.
-pub(super) struct RunReports {
+pub(crate) struct RunReports {
     /// `None` if the command has no reports, or may not write them.
     dir: Option<PathBuf>,
 }
 
 impl RunReports {
     /// `words` is a valid command line, with the options of its service file.
-    pub(super) fn start(parser: &Command, words: &[OsString]) -> Result<Self, Error> {
+    pub(crate) fn start(parser: &Command, words: &[OsString]) -> Result<Self, Error> {
         Self::start_in(Destination::of(parser, words))
     }
 
@@ -146,7 +146,7 @@ impl RunReports {
 
     /// Prints an error, with the lines of the service file that set its options, and puts the
     /// outcome in any report that the command has not written. Returns the exit code.
-    pub(super) fn end(self, result: Result<u8, Error>, expanded: Option<&Expanded>) -> u8 {
+    pub(crate) fn end(self, result: Result<u8, Error>, expanded: Option<&Expanded>) -> u8 {
         let result = result.map_err(|error| match expanded {
             Some(expanded) => expanded.locate(error),
             None => error,
@@ -164,13 +164,13 @@ impl RunReports {
 }
 
 /// Ends a command whose service file is invalid, and returns the exit code.
-pub(super) fn reject_service_file(parser: &Command, typed: &[OsString], error: Error) -> u8 {
+pub(crate) fn reject_service_file(parser: &Command, typed: &[OsString], error: Error) -> u8 {
     reject(Destination::of_typed(parser, typed), error)
 }
 
 /// Ends an invalid command line, and returns the exit code. It creates no directory, because the
 /// mistake may be in the option that names one.
-pub(super) fn reject_command_line(parser: &Command, typed: &[OsString], error: Error) -> u8 {
+pub(crate) fn reject_command_line(parser: &Command, typed: &[OsString], error: Error) -> u8 {
     let has_files = |destination: &Destination| {
         fs::read_dir(destination.reports_dir()).is_ok_and(|mut entries| entries.next().is_some())
     };
@@ -188,7 +188,7 @@ fn reject(destination: Option<Destination>, error: Error) -> u8 {
 }
 
 /// Puts a command's outcome in the reports that still say "unfinished".
-pub(super) fn write_outcome(dir: &Path, code: u8, text: &str) {
+pub(crate) fn write_outcome(dir: &Path, code: u8, text: &str) {
     // Otherwise the reports now belong to another command.
     let Ok(_lock) = DirectoryLock::acquire(dir) else { return };
     if let Err(error) = output_dir::end_run(dir, &outcome(code, text)) {
@@ -197,7 +197,7 @@ pub(super) fn write_outcome(dir: &Path, code: u8, text: &str) {
 }
 
 /// The result of a command that exits with `code`.
-pub(super) fn outcome(code: u8, text: &str) -> CommandResult {
+pub(crate) fn outcome(code: u8, text: &str) -> CommandResult {
     let headline = match code {
         exit::OK => "finished",
         exit::FAILED => "checks failed",
@@ -209,7 +209,7 @@ pub(super) fn outcome(code: u8, text: &str) -> CommandResult {
 
 /// The cause of an error. Reports get published, so they lack the lines of the user's files that
 /// the printed error quotes.
-pub(super) fn describe(error: &Error) -> String {
+pub(crate) fn describe(error: &Error) -> String {
     match error {
         Error::Problems(problems) => {
             let errors = problems.iter().filter(|problem| problem.is_error());

@@ -38,7 +38,7 @@ impl From<Kind> for FileKind {
 
 /// The argument of `ackproof schema`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Document {
+pub(crate) enum Document {
     SuiteLanguage(Kind),
     Service,
 }
@@ -67,7 +67,7 @@ impl ValueEnum for Document {
 }
 
 impl Document {
-    pub(super) fn schema_text(self) -> String {
+    pub(crate) fn schema_text(self) -> String {
         match self {
             Self::SuiteLanguage(kind) => text(kind.into()),
             Self::Service => service_file::schema_text(&command::definition()),

@@ -10,7 +10,7 @@ use crate::drivers::planning::selection::Selection;
 use crate::plan::{Request, SubjectMode};
 
 #[derive(Debug, Args)]
-pub(super) struct SelectionArguments {
+pub(crate) struct SelectionArguments {
     /// Load suites from these files or directories. Defaults to ./suites, then ./pins.yaml, then
     /// the built-in suites, and adds ./deviations.yaml. Pins and deviations without any suite apply
     /// to the built-in suites.
@@ -56,7 +56,7 @@ pub(super) struct SelectionArguments {
 
 /// Planning options that `images` does not take.
 #[derive(Debug, Args)]
-pub(super) struct PlanArguments {
+pub(crate) struct PlanArguments {
     /// Set the seed for payloads and all other generated values.
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -76,11 +76,11 @@ pub(crate) struct ServerConfigArguments {
     /// addresses, paths, security, plugins and sizes. Of two for one server, the first is for the
     /// old version.
     #[arg(long, value_name = "FILE", conflicts_with = "cluster")]
-    pub(super) server_config: Vec<String>,
+    pub(crate) server_config: Vec<String>,
 }
 
 impl PlanArguments {
-    pub(super) const DEFAULT: Self = Self {
+    pub(crate) const DEFAULT: Self = Self {
         seed: 1,
         repeat: NonZeroU32::MIN,
         cluster: None,
@@ -89,7 +89,7 @@ impl PlanArguments {
 }
 
 impl SelectionArguments {
-    pub(super) fn into_selection(self, planning: PlanArguments) -> Selection {
+    pub(crate) fn into_selection(self, planning: PlanArguments) -> Selection {
         let request = Request {
             profile: self.profile,
             sets: self.sets,

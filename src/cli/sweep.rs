@@ -8,11 +8,11 @@ use super::arguments::path_or_built_in;
 use super::command::Broker;
 use super::output;
 use super::run_options::ExecutionArguments;
-use crate::crash::SweepMode;
 use crate::drivers::Error;
 use crate::drivers::sweep::Sweep;
 use crate::names::BrokerKind;
 use crate::plan::Request;
+use crate::plan::crash::SweepMode;
 
 const DEFAULT_SUITE: &str = "suites/at-least-once/any-frame.yaml";
 const DEFAULT_WORKER: &str = "fixtures/workers/rust";
@@ -54,7 +54,7 @@ pub(crate) struct SweepArguments {
 }
 
 /// Runs the sweep, prints the results and returns the exit code. Reports show `command`.
-pub(super) async fn sweep(arguments: SweepArguments, command: Vec<String>) -> Result<u8, Error> {
+pub(crate) async fn sweep(arguments: SweepArguments, command: Vec<String>) -> Result<u8, Error> {
     let sweep = Sweep {
         suite: arguments.suite,
         worker: arguments.worker,

@@ -35,10 +35,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::{ArgMatches, Args, FromArgMatches};
 
-pub(super) use self::http_options::HttpOptionError;
-pub(super) use self::loop_arguments::LoopArguments;
-pub(super) use self::server_options::NO_UPGRADE;
-pub(super) use self::service_options::ServiceOptions;
+pub(crate) use self::http_options::HttpOptionError;
+pub(crate) use self::loop_arguments::LoopArguments;
+pub(crate) use self::server_options::NO_UPGRADE;
+pub(crate) use self::service_options::ServiceOptions;
 use super::arguments::{IMAGES_VARIABLE, WORKERS_VARIABLE, path_or_built_in};
 use super::option_error::OptionError;
 use super::{exit, output};
@@ -52,7 +52,7 @@ use crate::drivers::service::ServiceTest;
 use crate::drivers::service::selection::Selection;
 use crate::names::BrokerKind;
 
-pub(super) const BROKER_QUESTION: &str = "Which broker does the consumer use (kafka or pulsar)?";
+pub(crate) const BROKER_QUESTION: &str = "Which broker does the consumer use (kafka or pulsar)?";
 
 static MAY_PROMPT: AtomicBool = AtomicBool::new(true);
 
@@ -98,13 +98,13 @@ pub(crate) struct TryArguments {
 }
 
 impl TryArguments {
-    pub(super) fn broker_kind(&self) -> Result<BrokerKind, OptionError> {
+    pub(crate) fn broker_kind(&self) -> Result<BrokerKind, OptionError> {
         let broker = self.broker.clone().or_else(|| prompt(BROKER_QUESTION));
         let broker = broker.ok_or(OptionError::MissingBroker)?;
         pin::broker_named(&broker.to_lowercase()).ok_or(OptionError::UnknownBroker(broker))
     }
 
-    pub(super) fn workspace(&self, service_options: &ServiceOptions) -> Workspace {
+    pub(crate) fn workspace(&self, service_options: &ServiceOptions) -> Workspace {
         let options = RunOptions {
             images: self.images,
             jobs: service_options.jobs.map(Into::into),
@@ -152,7 +152,7 @@ impl TryArguments {
 }
 
 /// Crash-tests a service, prints the results and returns the exit code.
-pub(super) async fn run(
+pub(crate) async fn run(
     arguments: &TryArguments,
     service_options: &ServiceOptions,
     looping: &LoopArguments,
@@ -180,7 +180,7 @@ pub(super) async fn run(
 }
 
 /// Finds what `try` would refuse with these options, but writes and starts nothing.
-pub(super) fn check(matches: &ArgMatches) -> Result<(), Box<dyn std::error::Error>> {
+pub(crate) fn check(matches: &ArgMatches) -> Result<(), Box<dyn std::error::Error>> {
     disable_prompts();
     let arguments = TryArguments::from_arg_matches(matches)?;
     let options = ServiceOptions::from_arg_matches(matches)?;
@@ -206,7 +206,7 @@ fn format_scenarios(scenarios: &[(String, String)]) -> String {
 }
 
 /// A service file must behave the same in a terminal as in CI.
-pub(super) fn disable_prompts() {
+pub(crate) fn disable_prompts() {
     MAY_PROMPT.store(false, Ordering::Relaxed);
 }
 

@@ -2,13 +2,9 @@
 //! lists the differences. It changes no file.
 
 mod conformance;
-mod fields;
-mod pages;
-pub(super) mod rejudge;
 
 use std::path::Path;
 
-use self::rejudge::{Differences, RejudgedRun};
 use super::exit;
 use super::output::{self, format_list};
 use crate::drivers::pipeline::output_dir;
@@ -18,6 +14,7 @@ use crate::reports::json::{self, Document};
 use crate::reports::{JSON_FILE, early_end_reason};
 use crate::saved::limit::SizeLimit;
 use crate::saved::parts::SavedRun;
+use crate::saved::verify::rejudge::{Differences, RejudgedRun};
 use crate::saved::{EvidenceError, parse_versioned};
 use crate::suite::loading::parse::{SerializeError, to_yaml};
 use crate::verdict::{REPORT_VERSION, REVISION};
@@ -57,7 +54,11 @@ pub(crate) fn verify(path: &Path, expected_hash: Option<&RootHash>) -> u8 {
     if let Content::Report(document) = &stored.content
         && path.is_dir()
     {
-        differences.edits.extend(pages::check(dir, document, rejudged.run.revision));
+        differences.edits.extend(crate::saved::verify::pages::check(
+            dir,
+            document,
+            rejudged.run.revision,
+        ));
         differences.add(&format!("{CONFORMANCE_FILE}: "), check_conformance_in(dir, &rejudged));
     }
     if run.ackproof != VERSION {
@@ -114,7 +115,7 @@ fn print_differences(differences: &Differences, rejudged: &RejudgedRun) -> u8 {
 }
 
 /// A document to verify.
-pub(super) struct StoredDocument {
+pub(crate) struct StoredDocument {
     content: Content,
     /// Whether the file is exactly what ackproof writes for this content. With a duplicate key,
     /// another parser could see a different report.
@@ -127,7 +128,7 @@ enum Content {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum StoredDocumentError {
+pub(crate) enum StoredDocumentError {
     #[error(transparent)]
     Evidence(#[from] EvidenceError),
     #[error(transparent)]
@@ -139,7 +140,7 @@ pub(super) enum StoredDocumentError {
 }
 
 impl StoredDocument {
-    pub(super) fn read(path: &Path) -> Result<Self, StoredDocumentError> {
+    pub(crate) fn read(path: &Path) -> Result<Self, StoredDocumentError> {
         let is_yaml = path.extension().is_some_and(|suffix| suffix == "yaml");
         let text = if is_yaml {
             SizeLimit::CONFORMANCE.read_text(path)?
@@ -157,7 +158,7 @@ impl StoredDocument {
         Ok(Self { content, is_canonical: text == canonical })
     }
 
-    pub(super) fn check(&self, rejudged: &RejudgedRun) -> Differences {
+    pub(crate) fn check(&self, rejudged: &RejudgedRun) -> Differences {
         let mut differences = match &self.content {
             Content::Report(document) => rejudged.check_report(document),
             Content::Conformance(file) => conformance::check(file, rejudged),

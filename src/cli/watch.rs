@@ -23,7 +23,7 @@ const INPUT_OPTIONS: [&str; 3] = ["file", "samples", "compose"];
 const MAX_LISTED_FILES: usize = 3;
 
 /// Ends at a signal, or at a mistake in the options of the first round.
-pub(super) async fn run(parser: &Command) -> Result<u8, Error> {
+pub(crate) async fn run(parser: &Command) -> Result<u8, Error> {
     try_command::disable_prompts();
     let keeper = ServerKeeper::new()?;
     let code = run_rounds(parser, &keeper).await;

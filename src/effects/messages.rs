@@ -7,8 +7,8 @@ use serde_json::Value;
 use super::formats::{parse_exactly, to_document};
 use super::rows;
 use crate::brokers::StoredMessage;
-use crate::checks::state::StateSpec;
-use crate::checks::state::sources::PARTITION_COLUMN;
+use crate::checks::service::StateSpec;
+use crate::checks::service::sources::PARTITION_COLUMN;
 use crate::evidence::event::table::{EVENT_COLUMN, Row};
 use crate::names::event_id::ordinal_of;
 

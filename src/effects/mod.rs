@@ -12,7 +12,7 @@ pub(crate) mod topics;
 
 use async_trait::async_trait;
 
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::event::table::{Purpose, Table, TableKind};
 use crate::plan::Unit;

@@ -6,7 +6,7 @@ use jiff::civil::Date;
 use serde_json::Value;
 
 use super::formats::{has_too_many_values, parse_exactly};
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 use crate::evidence::event::table::{Row, Table};
 use crate::evidence::secrets::{keep_distinct, redact, redact_stored};
 use crate::names::message_time::MessageTime;

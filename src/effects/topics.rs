@@ -7,7 +7,7 @@ use tokio::sync::Mutex;
 
 use super::{EffectSource, messages, rows};
 use crate::brokers::{Broker, BrokerError, StoredMessage, UnitNames, schemas};
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::event::TopicCounts;
 use crate::evidence::event::table::{Row, Table, TableKind, topic_label};

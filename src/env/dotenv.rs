@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::user_file::{self, FileKind};
+use crate::names::user_file::{self, FileKind};
 
 /// The name and value of each variable. A file that ackproof cannot read has none.
 pub(crate) fn variables(directory: Option<&str>) -> Vec<(String, String)> {

@@ -3,7 +3,7 @@
 //! text that must stay readable passes through `user_text`. Text from samples and dumps is
 //! shown by its `origins`.
 //!
-//! Rows are concealed by `checks::state::disclosure`, statements by `wire::postgres::text`, routes
+//! Rows are concealed by `checks::service::disclosure`, statements by `wire::postgres::text`, routes
 //! by `effects::http::route`, and plans by the suite's `program_inputs` and `program_arguments`.
 
 mod colours;

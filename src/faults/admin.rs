@@ -6,9 +6,9 @@ use super::Injector;
 use super::injection::Injection;
 use super::target::Target;
 use crate::brokers::BrokerError;
+pub(crate) use crate::checks::spec::admin::{AdminAction, AdminSpec};
 use crate::env::EnvError;
 use crate::names::{TopicRole, serialized_name};
-pub(crate) use crate::spec::admin::{AdminAction, AdminSpec};
 
 /// Runs the action, and records the broker's response as the receipt.
 pub(crate) async fn inject(

@@ -8,9 +8,9 @@ use async_trait::async_trait;
 use super::Injector;
 use super::injection::Injection;
 use super::target::Target;
+pub(crate) use crate::checks::spec::barrier::BarrierSpec;
 use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, FaultStage, ProbeTiming, Process};
-pub(crate) use crate::spec::barrier::BarrierSpec;
 use crate::wait::{PollOutcome, micros};
 
 #[async_trait]

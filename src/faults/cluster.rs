@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 use super::downtime::Outage;
 use super::injection::{Injection, last_for};
 use super::target::{Cluster, ServerControl};
+use crate::checks::spec::restart::{ShutdownMode, Takedown};
 use crate::env::EnvError;
 use crate::evidence::event::FaultStage;
 use crate::names::pulsar_node::{NodeRole, PulsarNode};
-use crate::spec::restart::{ShutdownMode, Takedown};
 use crate::wait;
 
 /// How long a node that is down gets to respond to a request.

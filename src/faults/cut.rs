@@ -7,10 +7,10 @@ use async_trait::async_trait;
 use super::Injector;
 use super::injection::Injection;
 use super::target::Target;
+pub(crate) use crate::checks::spec::cut::{CutSpec, CutTrigger, NetworkFault, ServerRole};
 use crate::env::{EnvError, TrafficCounters};
 use crate::evidence::event::{FailpointHit, FaultStage, Process};
 use crate::names::serialized_name;
-pub(crate) use crate::spec::cut::{CutSpec, CutTrigger, NetworkFault, ServerRole};
 use crate::wait::{self, PollOutcome};
 
 /// Disrupts the connections of one process, or of all, while `active` runs. Returns the traffic
@@ -97,9 +97,9 @@ impl CutSpec {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checks::spec::duration::DurationSpec;
     use crate::faults::fake::{FakeUnit, failpoint, paused};
     use crate::names::Failpoint;
-    use crate::spec::duration::DurationSpec;
 
     fn spec(begins: CutTrigger) -> CutSpec {
         CutSpec {

@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use super::injection::Injection;
 use super::target::{ProbeError, ServerControl};
+use crate::checks::spec::restart::ShutdownMode;
 use crate::env::EnvError;
 use crate::evidence::event::{ContainerState, FaultStage};
-use crate::spec::restart::ShutdownMode;
 use crate::wait::{self, PollOutcome};
 
 /// The time for a server to become ready again, unless its boot deadline is longer. It does not

@@ -13,16 +13,16 @@ use super::target::{
     Target,
 };
 use crate::brokers::{Attestation, Broker, UnitNames};
+use crate::checks::spec::cut::{NetworkFault, ServerRole};
+use crate::checks::spec::restart::ShutdownMode;
+use crate::checks::spec::swap::{ServerUpgradePath, UpgradeOutcome};
+use crate::checks::spec::{EventRef, FailpointTrigger};
 use crate::env::{EnvError, LockWait, TrafficCounters};
 use crate::evidence::Recorder;
 use crate::evidence::event::{
     ContainerState, Exit, FailpointHit, FaultProbe, ProbeTiming, Process,
 };
 use crate::names::{EvidenceSource, Failpoint, ServerKind};
-use crate::spec::cut::{NetworkFault, ServerRole};
-use crate::spec::restart::ShutdownMode;
-use crate::spec::swap::{ServerUpgradePath, UpgradeOutcome};
-use crate::spec::{EventRef, FailpointTrigger};
 use crate::suite::definition::model::Topology;
 use crate::wait::Deadline;
 

@@ -7,11 +7,11 @@ use async_trait::async_trait;
 use super::injection::{Injection, last_for};
 use super::target::Target;
 use super::{Injector, kill, terminate};
+use crate::checks::spec::cut::ServerRole;
+pub(crate) use crate::checks::spec::frame::{AfterFrame, FrameAction, FrameSpec};
 use crate::env::EnvError;
 use crate::evidence::event::{ProbeTiming, Process};
 use crate::names::event_id::event_id;
-use crate::spec::cut::ServerRole;
-pub(crate) use crate::spec::frame::{AfterFrame, FrameAction, FrameSpec};
 use crate::wait::PollOutcome;
 
 #[async_trait]
@@ -118,9 +118,9 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
+    use crate::checks::spec::frame::FrameSelector;
     use crate::faults::fake::{FakeUnit, paused};
     use crate::names::{Failpoint, ServerKind};
-    use crate::spec::frame::FrameSelector;
 
     fn spec(action: FrameAction, then: Option<AfterFrame>) -> FrameSpec {
         FrameSpec {

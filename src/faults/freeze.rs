@@ -7,9 +7,9 @@ use async_trait::async_trait;
 use super::injection::Injection;
 use super::target::{Outcome, Target};
 use super::{Injector, stall};
+pub(crate) use crate::checks::spec::freeze::FreezeSpec;
 use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, FaultStage, ProbeTiming, Process};
-pub(crate) use crate::spec::freeze::FreezeSpec;
 
 /// The states of the processes after SIGCONT, or why they are not running.
 pub(crate) type Thawed = Result<String, EnvError>;

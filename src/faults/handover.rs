@@ -5,8 +5,8 @@ use async_trait::async_trait;
 use super::Injector;
 use super::injection::Injection;
 use super::target::Target;
+use crate::checks::spec::handover::HandoverSpec;
 use crate::env::EnvError;
-use crate::spec::handover::HandoverSpec;
 
 #[async_trait]
 impl Injector for HandoverSpec {

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use super::injection::{Injection, last_for};
 use super::kill;
 use super::target::{Outcome, Target};
+use crate::checks::spec::http::{HttpAction, HttpFaultSpec};
 use crate::effects::http::Call;
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
 use crate::names::event_id::event_id;
-use crate::spec::http::{HttpAction, HttpFaultSpec};
 use crate::wait;
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);

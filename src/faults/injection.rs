@@ -3,12 +3,12 @@
 use std::time::{Duration, Instant};
 
 use super::target::{Outcome, Target};
+use crate::checks::spec::FailpointTrigger;
+use crate::checks::spec::duration::DurationSpec;
 use crate::env::EnvError;
 use crate::evidence::event::{
     Event, FailpointHit, FaultProbe, FaultStage, FaultStep, ProbeTiming, Process,
 };
-use crate::spec::FailpointTrigger;
-use crate::spec::duration::DurationSpec;
 use crate::wait::{self, PollOutcome, WaitError};
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -7,13 +7,13 @@ use super::injection::{Injection, last_for};
 use super::outage::ActiveOutage;
 use super::target::{Outcome, Target};
 use super::{kill, terminate};
-use crate::completion::limits::REACTION;
+use crate::checks::completion::limits::REACTION;
+use crate::checks::spec::cut::{NetworkFault, ServerRole};
+use crate::checks::spec::interaction::{Action, InteractionFault};
 use crate::env::EnvError;
 use crate::evidence::event::{ProbeTiming, Process};
 use crate::names::event_id::event_id;
 use crate::names::interaction::{Dependency, Operation};
-use crate::spec::cut::{NetworkFault, ServerRole};
-use crate::spec::interaction::{Action, InteractionFault};
 use crate::wait::PollOutcome;
 
 /// A first attempt and three retries, which is the commonest limit.

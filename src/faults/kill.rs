@@ -7,13 +7,13 @@ use async_trait::async_trait;
 use super::Injector;
 use super::injection::Injection;
 use super::target::Target;
+pub(crate) use crate::checks::spec::kill::EarlierAcks;
+use crate::checks::spec::kill::SIGKILL;
+pub(crate) use crate::checks::spec::kill::{AfterKill, KillSpec};
+use crate::checks::spec::terminate::GRACE;
 use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, FaultStage, ProbeTiming, Process};
 use crate::names::Failpoint;
-pub(crate) use crate::spec::kill::EarlierAcks;
-use crate::spec::kill::SIGKILL;
-pub(crate) use crate::spec::kill::{AfterKill, KillSpec};
-use crate::spec::terminate::GRACE;
 use crate::wait::{self, PollOutcome};
 
 const ACK_POLL_INTERVAL: Duration = Duration::from_millis(20);

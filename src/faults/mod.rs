@@ -30,13 +30,13 @@ pub(crate) mod withhold;
 use async_trait::async_trait;
 
 use self::target::Target;
+pub(crate) use crate::checks::spec::FaultSpec;
+use crate::checks::spec::chaos::ChaosSpec;
+use crate::checks::spec::http::HttpFaultSpec;
+use crate::checks::spec::interaction::InteractionFault;
+use crate::checks::spec::skew::SkewSpec;
 use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, Process};
-pub(crate) use crate::spec::FaultSpec;
-use crate::spec::chaos::ChaosSpec;
-use crate::spec::http::HttpFaultSpec;
-use crate::spec::interaction::InteractionFault;
-use crate::spec::skew::SkewSpec;
 
 /// The occasions on which a fault can act. A fault implements those that concern it.
 ///
@@ -106,10 +106,10 @@ impl Injector for InteractionFault {}
 impl Injector for SkewSpec {}
 
 /// Only the subject knows the end of its work, so `run::subjects::service` injects this fault.
-impl Injector for crate::spec::republish::RepublishSpec {}
+impl Injector for crate::checks::spec::republish::RepublishSpec {}
 
 /// A rolling restart paces the workload, so `run::subjects::service` injects it too.
-impl Injector for crate::spec::rolling_restart::RollingRestartSpec {}
+impl Injector for crate::checks::spec::rolling_restart::RollingRestartSpec {}
 
 impl FaultSpec {
     pub(crate) fn injector(&self) -> &dyn Injector {

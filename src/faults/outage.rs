@@ -8,11 +8,11 @@ use async_trait::async_trait;
 use super::injection::{Injection, last_for};
 use super::target::Target;
 use super::{Injector, kill, terminate};
+use crate::checks::spec::cut::ServerRole;
+use crate::checks::spec::outage::{Interruption, OutageSpec};
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, ProbeTiming, Process};
 use crate::names::event_id::event_id;
-use crate::spec::cut::ServerRole;
-use crate::spec::outage::{Interruption, OutageSpec};
 use crate::wait::{self, PollOutcome};
 
 const ACK_POLL_INTERVAL: Duration = Duration::from_millis(200);

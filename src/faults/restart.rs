@@ -9,9 +9,9 @@ use super::cluster::NodeLoss;
 use super::downtime::{self, Outage, READY_TIMEOUT};
 use super::injection::{Injection, POLL_INTERVAL, last_for};
 use super::target::Target;
+use crate::checks::spec::restart::{RestartSpec, RestartTarget, ShutdownMode};
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
-use crate::spec::restart::{RestartSpec, RestartTarget, ShutdownMode};
 use crate::wait::{self, PollOutcome};
 
 /// Longer than `replica.fetch.wait.max.ms` (500 ms). After this time, a paused follower has no open
@@ -145,11 +145,11 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
+    use crate::checks::spec::duration::DurationSpec;
+    use crate::checks::spec::frame::{FrameSelector, FrameTrigger};
+    use crate::checks::spec::restart::Takedown;
     use crate::faults::fake::{FakeUnit, paused};
     use crate::names::{Failpoint, ServerKind};
-    use crate::spec::duration::DurationSpec;
-    use crate::spec::frame::{FrameSelector, FrameTrigger};
-    use crate::spec::restart::Takedown;
 
     fn restart(how: Takedown, alone_for: Option<DurationSpec>) -> RestartSpec {
         RestartSpec {

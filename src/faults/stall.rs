@@ -7,9 +7,9 @@ use async_trait::async_trait;
 use super::Injector;
 use super::injection::{Injection, last_for};
 use super::target::{Outcome, Target};
+pub(crate) use crate::checks::spec::stall::{StallEnd, StallSpec};
 use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, FaultProbe, ProbeTiming};
-pub(crate) use crate::spec::stall::{StallEnd, StallSpec};
 use crate::wait::{PollOutcome, WaitError};
 
 #[async_trait]
@@ -136,9 +136,9 @@ async fn elapse(ms: u64, qualifier: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checks::spec::freeze::FreezeSpec;
     use crate::faults::fake::{FakeUnit, ProbeResult, failpoint, paused};
     use crate::names::Failpoint;
-    use crate::spec::freeze::FreezeSpec;
 
     /// The calls of a fault that is triggered at a failpoint, given the results of its probes.
     async fn calls(point: Failpoint, probes: &[ProbeResult], fault: &dyn Injector) -> Vec<String> {

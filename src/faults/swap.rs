@@ -7,11 +7,11 @@ use super::Injector;
 use super::downtime::{self, Outage, READY_TIMEOUT, record_version};
 use super::injection::Injection;
 use super::target::{ProbeError, ServerControl, SwapStep, Target};
+use crate::checks::spec::cut::{NetworkFault, ServerRole};
+pub(crate) use crate::checks::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeSide};
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
 use crate::names::pulsar_node::PulsarNode;
-use crate::spec::cut::{NetworkFault, ServerRole};
-pub(crate) use crate::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeSide};
 use crate::wait;
 
 #[async_trait]
@@ -147,9 +147,9 @@ impl SwapSpec {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checks::spec::duration::DurationSpec;
+    use crate::checks::spec::restart::ShutdownMode;
     use crate::faults::fake::FakeUnit;
-    use crate::spec::duration::DurationSpec;
-    use crate::spec::restart::ShutdownMode;
 
     fn swap(to: UpgradeSide) -> SwapSpec {
         SwapSpec {

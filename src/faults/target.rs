@@ -7,16 +7,16 @@ use async_trait::async_trait;
 use tokio::sync::Notify;
 
 use crate::brokers::{Attestation, Broker, BrokerError, UnitNames};
+use crate::checks::spec::cut::{NetworkFault, ServerRole};
+use crate::checks::spec::restart::ShutdownMode;
+use crate::checks::spec::swap::ServerUpgradePath;
+use crate::checks::spec::terminate::SIGTERM;
 use crate::env::{EnvError, LockWait, TrafficCounters};
 use crate::evidence::Recorder;
 use crate::evidence::event::{
     ContainerState, Exit, FailpointHit, FaultProbe, ProbeTiming, Process,
 };
 use crate::names::pulsar_node::{NodeRole, PulsarNode};
-use crate::spec::cut::{NetworkFault, ServerRole};
-use crate::spec::restart::ShutdownMode;
-use crate::spec::swap::ServerUpgradePath;
-use crate::spec::terminate::SIGTERM;
 use crate::suite::definition::model::Topology;
 use crate::wait::Deadline;
 

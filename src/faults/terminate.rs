@@ -5,11 +5,11 @@ use async_trait::async_trait;
 use super::injection::Injection;
 use super::target::Target;
 use super::{Injector, kill};
+use crate::checks::spec::kill::AfterKill;
+use crate::checks::spec::terminate::{GRACE, TerminateSpec};
 use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, FaultStage, ProbeTiming, Process};
 use crate::names::Failpoint;
-use crate::spec::kill::AfterKill;
-use crate::spec::terminate::{GRACE, TerminateSpec};
 
 /// Sends SIGTERM, or a Compose service's own stop signal. The trigger then releases the process, so
 /// that it can shut down.

@@ -6,10 +6,10 @@ use super::Injector;
 use super::injection::Injection;
 use super::target::Target;
 use crate::brokers::BrokerError;
+pub(crate) use crate::checks::spec::withhold::{WithheldResource, WithholdSpec};
 use crate::env::EnvError;
 use crate::evidence::event::FaultStage;
 use crate::names::serialized_name;
-pub(crate) use crate::spec::withhold::{WithheldResource, WithholdSpec};
 
 #[async_trait]
 impl Injector for WithholdSpec {

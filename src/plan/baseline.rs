@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 
 use super::unit::FixedParts;
-use crate::checks::conserved::ConservedSpec;
-use crate::checks::drained::DrainedSpec;
-use crate::checks::effects::EffectsSpec;
+use crate::checks::events::conserved::ConservedSpec;
+use crate::checks::events::drained::DrainedSpec;
+use crate::checks::events::effects::EffectsSpec;
+use crate::checks::spec::swap::UpgradeSide;
 use crate::checks::{Bound, CheckSpec};
 use crate::names::{EventSet, Role};
-use crate::spec::swap::UpgradeSide;
 use crate::suite::definition::effective_scenario::EffectiveScenario;
 use crate::suite::definition::model::{
     Destination, Limits, Phase, PhaseEndCondition, SubscriptionType, Topology, WorkerSpec, Workload,

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use serde_json::json;
 
 use super::{LeaseKind, Plan, Unit, UnitRole};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::chaos::{ChaosSpec, Environment, Step, StepFrame, StepKind};
+use crate::checks::spec::cut::ServerRole;
 use crate::evidence::hashing::sha256_of;
 use crate::names::BrokerKind;
 use crate::names::identity::{Suffix, UnitId};
-use crate::spec::FaultSpec;
-use crate::spec::chaos::{ChaosSpec, Environment, Step, StepFrame, StepKind};
-use crate::spec::cut::ServerRole;
 use crate::suite::definition::effective_scenario::EffectiveScenario;
 use crate::suite::definition::model::{WorkerSpec, Workload};
 use crate::suite::definition::program::ServiceSpec;

@@ -11,11 +11,11 @@ use serde::{Deserialize, Serialize};
 
 use super::server_key::CLUSTER_FILE_ENTRY;
 use super::{Cell, LeaseKind, Plan, Unit};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::cut::{NetworkFault, ServerRole};
+use crate::checks::spec::restart::Takedown;
+use crate::checks::spec::script::Script;
 use crate::names::BrokerKind;
-use crate::spec::FaultSpec;
-use crate::spec::cut::{NetworkFault, ServerRole};
-use crate::spec::restart::Takedown;
-use crate::spec::script::Script;
 use crate::suite::definition::manifest::MissingCapability;
 
 /// `ServerRun::source` of an existing cluster.

@@ -4,7 +4,7 @@ use super::ClientPin;
 use super::request::Request;
 use super::unit::UnitTarget;
 use crate::checks::CheckSpec;
-use crate::spec::{FaultSpec, script};
+use crate::checks::spec::{FaultSpec, script};
 use crate::suite::definition::manifest::{ClientManifest, MissingCapability};
 use crate::suite::definition::model::Scenario;
 use crate::suite::definition::vocabulary::{OPTIONAL_CAPABILITIES, capability_applies_to};

@@ -10,7 +10,7 @@ use std::num::NonZeroU64;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{Cell, PairMember, Unit, UnitRole};
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 use crate::names::identity::{ScenarioId, TRY_PROPERTY, UnitId};
 
 /// The entry of a saved `topology.server` that has the timer factor. It is no valid setting name.

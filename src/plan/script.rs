@@ -9,9 +9,9 @@ use std::sync::LazyLock;
 
 use super::unit::{FixedParts, UnitTarget};
 use super::{Cell, LeaseKind, ServerKey, Unit, baseline};
-use crate::checks::{PinSubject, promises};
+use crate::checks::spec::script::{Action, Script, Step};
+use crate::checks::{PinSubject, script};
 use crate::names::{BrokerKind, EventSet, ServerKind, serialized_name};
-use crate::spec::script::{Action, Script, Step};
 use crate::suite::definition::control_spec::{ControlOverrides, ControlSpec, Defect};
 use crate::suite::definition::effective_scenario::EffectiveScenario;
 use crate::suite::definition::manifest::{ClientManifest, MissingCapability};
@@ -89,7 +89,7 @@ pub(super) fn describe_cell(cell: &mut Cell, script: &Script) {
 pub(super) fn drop_inapplicable_issues(cell: &mut Cell, spec: &Scenario) {
     let has_script = spec.workload.script.is_some();
     cell.known.retain(|issue| {
-        let is_promise = promises::NAMES.contains(&issue.check.as_str());
+        let is_promise = script::NAMES.contains(&issue.check.as_str());
         let is_in_database = issue.of == PinSubject::Server(ServerKind::Postgres);
         if has_script { is_promise && !is_in_database } else { !is_promise }
     });

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::server_config::ServerConfig;
-use crate::erased;
 use crate::names::ServerKind;
+use crate::names::erased;
 use crate::suite::definition::model::{is_one, one};
 use crate::suite::definition::pins::ServerImage;
 

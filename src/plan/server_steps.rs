@@ -2,8 +2,8 @@
 //! server at the same time only if these lists are equal.
 
 use super::Unit;
-use crate::spec::restart::ShutdownMode;
-use crate::spec::script::{Action, Step};
+use crate::checks::spec::restart::ShutdownMode;
+use crate::checks::spec::script::{Action, Step};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ServerWideStep {

@@ -3,11 +3,11 @@
 
 use super::Unit;
 use super::server_features::{SHARE_DLQ_SINCE, SHARE_LIMITS_SINCE, predates};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::interaction::Action;
 use crate::names::ServerKind;
 use crate::names::interaction::Dependency;
 use crate::names::semantics::Semantics;
-use crate::spec::FaultSpec;
-use crate::spec::interaction::Action;
 use crate::suite::definition::share_group::{
     DELIVERY_LIMIT, DLQ_COPIES_RECORDS, DLQ_PREFIX, DLQ_TOPIC, OWN_DLQ,
 };

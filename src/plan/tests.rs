@@ -11,8 +11,8 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use super::*;
+use crate::checks::spec::FaultSpec;
 use crate::names::Failpoint;
-use crate::spec::FaultSpec;
 use crate::suite::definition::manifest::WorkerManifest;
 use crate::suite::definition::model::{OnDeadLetterFailure, ResourcePresence};
 use crate::suite::{LoadedFiles, load};

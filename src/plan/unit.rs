@@ -4,10 +4,10 @@
 use sha2::{Digest, Sha256};
 
 use super::{ClientPin, LeaseKind, OtherClient, REDRIVER, ServerKey, Unit, UnitRole};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::swap::{ServerUpgradePath, UpgradeOutcome};
 use crate::checks::{Pin, PinSubject, Scope};
 use crate::names::{BrokerKind, Role, ServerKind};
-use crate::spec::FaultSpec;
-use crate::spec::swap::{ServerUpgradePath, UpgradeOutcome};
 use crate::suite::definition::effective_scenario::EffectiveScenario;
 use crate::suite::definition::model::{
     Limits, Phase, PhaseEndCondition, ResourcePresence, Topology, Workload,

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{PairMember, Plan, Unit, UnitRole};
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 
 impl Unit {
     /// The worker that gets the events as HTTP requests.

@@ -3,8 +3,8 @@
 //! The id is a hash of the schedule, so the judge finds the run again, and scenarios share it.
 
 use super::{Plan, Unit, UnitRole};
-use crate::checks::state::StateSpec;
-use crate::checks::state::races::{Schedule, WitnessRun};
+use crate::checks::service::StateSpec;
+use crate::checks::service::races::{Schedule, WitnessRun};
 use crate::names::Role;
 use crate::suite::definition::program::ServiceSpec;
 
@@ -56,7 +56,7 @@ impl Unit {
     /// For an overlap, its pairs in order. For references with the keys in opposite orders, a
     /// repetition of the first.
     fn first_witness(&self) -> Option<WitnessRun> {
-        use crate::completion::limits::WITNESS_EVENTS;
+        use crate::checks::completion::limits::WITNESS_EVENTS;
         let references = self.state_check()?.references.clone();
         if self.is_overlap() {
             return Some(WitnessRun { references, schedule: self.schedule()?.without_hold() });

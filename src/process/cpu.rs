@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::container::processes::{folder_of, id_beside};
 use super::tag::numbered_entries;
-use crate::completion::limits::COMPUTING_PERCENT;
+use crate::checks::completion::limits::COMPUTING_PERCENT;
 
 /// The kernel counts a wait only when it ends, so the demand is averaged over several samples.
 const WINDOW_SAMPLES: usize = 3;

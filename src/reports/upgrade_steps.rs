@@ -1,8 +1,8 @@
 //! Lists the downtime of each step of a rolling upgrade under traffic.
 
 use super::wording::format_seconds;
+use crate::checks::events::service_pause::{LongestWait, ServicePause};
 use crate::checks::format_count;
-use crate::checks::service_pause::{LongestWait, ServicePause};
 use crate::verdict::RunReport;
 use crate::verdict::notes::UpgradeStep;
 

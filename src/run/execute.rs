@@ -31,6 +31,7 @@ use super::references::References;
 use super::script::pool::WorkerPool;
 use super::servers::kept::KeptServers;
 use super::servers::{BootSetup, Lease, ServerPool};
+use crate::checks::spec::FaultSpec;
 use crate::containers::compose::pool::SandboxPool;
 use crate::containers::server_logs::ServerLogs;
 use crate::effects::postgres::UnitDatabase;
@@ -39,7 +40,6 @@ use crate::env::health::HealthMonitor;
 use crate::names::BrokerKind;
 use crate::plan::{Plan, Unit};
 use crate::process::spawner::{ProcessSpec, Spawner};
-use crate::spec::FaultSpec;
 use crate::suite::definition::model::PhaseEndCondition;
 use crate::verdict::{ServerRun, UnitRun, WorkerRun};
 

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use super::node::Node;
 use crate::brokers::external::ClusterSession;
 use crate::brokers::external::commands::Step;
+use crate::checks::spec::restart::ShutdownMode;
 use crate::env::EnvError;
 use crate::evidence::event::ContainerState;
 use crate::faults::target::ServerControl;
 use crate::names::ServerKind;
-use crate::spec::restart::ShutdownMode;
 use crate::wait::{self, PollOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

@@ -12,6 +12,10 @@ use super::subjects::service::{redriver, upgrade_traffic};
 use super::triggers::interaction::later_events;
 use super::{outbox, subjects};
 use crate::brokers::{Broker, UnitNames};
+use crate::checks::spec::cut::{NetworkFault, ServerRole};
+use crate::checks::spec::kill::SIGKILL;
+use crate::checks::spec::swap::ServerUpgradePath;
+use crate::checks::spec::terminate::SIGTERM;
 use crate::env::{EnvError, LockWait, TrafficCounters};
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, Exit, FailpointHit, FaultProbe, ProbeTiming, Process};
@@ -20,10 +24,6 @@ use crate::faults::target::{
     SwapStep, Target,
 };
 use crate::names::{Position, Role, TopicRole};
-use crate::spec::cut::{NetworkFault, ServerRole};
-use crate::spec::kill::SIGKILL;
-use crate::spec::swap::ServerUpgradePath;
-use crate::spec::terminate::SIGTERM;
 use crate::suite::definition::model::{Topology, WorkerSpec};
 use crate::wait::{self, Deadline, PollOutcome};
 use crate::workers::live::LiveWorker;

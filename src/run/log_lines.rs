@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
-use crate::completion::limits::ERROR_WORDS;
+use crate::checks::completion::limits::ERROR_WORDS;
 use crate::evidence::secrets::without_labels;
 
 /// A line with such a level may count errors, but does not report one.

@@ -11,7 +11,7 @@ use super::subjects::service::pipeline::subscriptions;
 use super::triggers::interaction;
 use super::{activity, feed};
 use crate::checks::ExtraEvidence;
-use crate::completion::limits::GROUP_EVENTS;
+use crate::checks::completion::limits::GROUP_EVENTS;
 use crate::effects::postgres::audit::EffectCounter;
 use crate::evidence::event::Event;
 use crate::names::TopicRole;

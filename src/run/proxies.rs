@@ -24,6 +24,8 @@ use super::subjects::{self, service};
 use super::triggers::{chaos, interaction};
 use super::workload;
 use crate::checks::ExtraEvidence;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::cut::{NetworkFault, ServerRole};
 use crate::env::TrafficCounters;
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, ObservedFrame, Process};
@@ -33,8 +35,6 @@ use crate::process::sockets::SocketOwner;
 use crate::proxy::{
     ConnectionScope, FrameInjection, NetworkCondition, ProxyHooks, RateLimit, UnitConnections,
 };
-use crate::spec::FaultSpec;
-use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::wire::operation::{Meaning, can_have_operations};
 use crate::wire::{self, Direction, Frame, FrameSummary, Resource};
 

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::context::{UnitContext, abort};
 use super::subjects::service::compose::stores::StoreTables;
-use crate::checks::state::{StateSpec, expectations};
+use crate::checks::service::{StateSpec, expectations};
 use crate::effects::postgres::queries::{QueriedRow, QueryOutcome, SYNTAX_CLASS};
 use crate::effects::rows::from_fields;
 use crate::env::EnvError;

@@ -7,12 +7,12 @@ use super::subjects::service::pipeline::subscriptions;
 use super::{queries, workload};
 use crate::brokers::{Broker, BrokerError, UnitNames};
 use crate::checks::ExtraEvidence;
+use crate::checks::spec::FaultSpec;
 use crate::effects::postgres::handler_tables::InboxFilter;
 use crate::env::EnvError;
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, LogEntry, ReadKind};
 use crate::names::TopicRole;
-use crate::spec::FaultSpec;
 use crate::suite::definition::model::Phase;
 
 /// Records the audit table at the end of a phase, if a check needs it.

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 
 use super::ProgressSender;
 use super::progress::UnitProgress;
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
 use crate::wait::Deadline;

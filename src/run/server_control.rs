@@ -8,12 +8,12 @@ use async_trait::async_trait;
 use super::cluster_control::await_session_end;
 use super::node::{Node, ObserverClient};
 use crate::brokers::Attestation;
+use crate::checks::spec::restart::ShutdownMode;
 use crate::effects::postgres::dump;
 use crate::env::EnvError;
 use crate::env::settings::BOOT_DEADLINE;
 use crate::evidence::event::ContainerState;
 use crate::faults::target::{ProbeError, ServerControl};
-use crate::spec::restart::ShutdownMode;
 
 #[async_trait]
 impl ServerControl for Node {

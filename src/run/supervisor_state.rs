@@ -9,8 +9,8 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Mutex as AsyncMutex, Notify};
 
 use super::subjects::service;
-use crate::completion::observation::Observation;
-use crate::completion::tracker::{Status, Tracker};
+use crate::checks::completion::observation::Observation;
+use crate::checks::completion::tracker::{Status, Tracker};
 use crate::evidence::event::Process;
 use crate::wire::Resource;
 

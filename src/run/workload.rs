@@ -14,6 +14,7 @@ use self::entities::Renewal;
 use self::order::successor_of_bad_message;
 pub(super) use self::order::{choose_partition, goes_topic_by_topic, publish_order};
 use super::script::shapes;
+use crate::checks::spec::chaos::schedule::SplitMix64;
 use crate::evidence::event::PlannedEvent;
 use crate::evidence::hashing::sha256_of;
 use crate::names::Properties;
@@ -21,7 +22,6 @@ pub(crate) use crate::names::event_id::event_id;
 use crate::names::event_id::{event_integer, event_uuid, ordinal_of};
 use crate::names::message_time::MessageTime;
 use crate::plan::Unit;
-use crate::spec::chaos::schedule::SplitMix64;
 use crate::suite::definition::model::{RepeatPayload, WorkloadSubset};
 use crate::suite::definition::program::{
     SampleMessage, SamplesFileError, read_samples_file, sample_for_event,

@@ -9,8 +9,8 @@ use super::limit::SizeLimit;
 use super::parts::SavedRun;
 use super::{EvidenceError, RUN_FILE, evidence_error};
 use crate::checks::format_count;
-use crate::erased;
 use crate::names::Cause;
+use crate::names::erased;
 use crate::reports::JSON_FILE;
 
 const FIX: &str = "restore the original output directory, or repeat the run";

@@ -244,7 +244,7 @@ fn unusable(mut old: CellReport, summaries: &mut Summaries) -> CellReport {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::state::risks::Risk;
+    use crate::checks::service::risks::Risk;
     use crate::names::Outcome::{Fail, Inconclusive, Pass};
     use crate::verdict::defects::Defect;
 

@@ -3,7 +3,7 @@
 
 use super::races::witnessed_spec;
 use super::state::{is_order_binding, references};
-use crate::checks::state::Histories;
+use crate::checks::service::Histories;
 use crate::evidence::source::HistorySource;
 use crate::plan::{Cell, Plan, Unit};
 

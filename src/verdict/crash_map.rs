@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::CellReport;
 use super::unit::{JudgedUnit, JudgedUnits};
-use crate::checks::deliveries::count_proxied_deliveries;
+use crate::checks::events::deliveries::count_proxied_deliveries;
 use crate::checks::queries::settle_step_done;
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;

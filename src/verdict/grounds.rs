@@ -9,7 +9,7 @@ use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
 use super::validity::EvidenceProblem;
 use super::{CellReport, fault_free};
 use crate::checks::Finding;
-use crate::checks::state::races::overlap::Undecided;
+use crate::checks::service::races::overlap::Undecided;
 use crate::names::{Cause, Outcome};
 use crate::plan::Cell;
 

@@ -9,14 +9,14 @@ use super::slowness::load_average;
 use super::validity::EvidenceProblem;
 use super::{FaultReport, timers};
 use crate::checks::queries::is_timeout;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::frame::FrameSelector;
 use crate::checks::{format_count, format_fault};
 use crate::evidence::History;
 use crate::evidence::event::{AttestedComponent, Event, Process};
 use crate::evidence::starvation::Starvation;
 use crate::names::{BrokerKind, Cause, Role};
 use crate::plan::Unit;
-use crate::spec::FaultSpec;
-use crate::spec::frame::FrameSelector;
 use crate::suite::definition::model::WorkerSpec;
 
 /// The shortest pause that counts as a hang.

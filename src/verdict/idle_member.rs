@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::liveness::{UnfinishedWork, WorkState};
-use crate::completion::limits::CRASH_LOOP_EXITS;
+use crate::checks::completion::limits::CRASH_LOOP_EXITS;
 use crate::evidence::History;
 use crate::evidence::event::{Event, Exit};
 use crate::plan::Unit;

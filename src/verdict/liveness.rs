@@ -8,14 +8,14 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::timers;
-use crate::checks::disposition::{Disposition, EventAccount, EventFate, cached_accounts};
+use crate::checks::completion::limits::{
+    CRASH_LOOP_EXITS, DEADLINE_SHARE, NACK_DELAY, REACTION, REDELIVERY_LOOP, SLOWNESS_FACTOR,
+    UNKNOWN_TIMER,
+};
+use crate::checks::events::disposition::{Disposition, EventAccount, EventFate, cached_accounts};
 use crate::checks::format_ids;
 use crate::checks::queries::{
     EventAndDestination, PublishStatus, is_timeout, outbox_transitions, source_cursors,
-};
-use crate::completion::limits::{
-    CRASH_LOOP_EXITS, DEADLINE_SHARE, NACK_DELAY, REACTION, REDELIVERY_LOOP, SLOWNESS_FACTOR,
-    UNKNOWN_TIMER,
 };
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;

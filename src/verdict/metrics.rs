@@ -7,14 +7,14 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::pending_publishes::PendingPublishes;
 use super::{Counts, Durations, EventAnomalies, SourcedCount};
-use crate::checks::disposition::{Disposition, EventFate, cached_accounts};
-use crate::checks::numbers::{LongestDurations, Metrics};
-use crate::checks::outages::{ClientSuccess, OutageMetrics, client_successes};
+use crate::checks::events::disposition::{Disposition, EventFate, cached_accounts};
+use crate::checks::events::numbers::{LongestDurations, Metrics};
+use crate::checks::events::outages::{ClientSuccess, OutageMetrics, client_successes};
 use crate::checks::queries::{
     PublishStatus, audited_changes, committed_entries, final_reads_done, publish_status_by_event,
     service_processes, workload_order,
 };
-use crate::checks::state::failed_requests::sent_requests;
+use crate::checks::service::failed_requests::sent_requests;
 use crate::checks::{AlwaysOn, Finding, FindingResult, Scope, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind};

@@ -5,23 +5,23 @@ use std::collections::BTreeSet;
 
 use super::{FaultReport, races};
 use crate::checks::queries::final_reads_done;
-use crate::checks::state::Histories;
-use crate::checks::state::StateSpec;
-use crate::checks::state::questions::Question;
-use crate::checks::state::risks::policy::{AllowEntry, Consequence};
-use crate::checks::state::risks::skipped_events::SkippedEvents;
-use crate::checks::state::risks::{
+use crate::checks::service::Histories;
+use crate::checks::service::StateSpec;
+use crate::checks::service::questions::Question;
+use crate::checks::service::risks::policy::{AllowEntry, Consequence};
+use crate::checks::service::risks::skipped_events::SkippedEvents;
+use crate::checks::service::risks::{
     Assessment, Evidence, Risk, RiskRun, assess_bodies, assess_coalescing, refused_writes,
 };
-use crate::checks::state::warnings::{self, Warning, WarningKind};
+use crate::checks::service::warnings::{self, Warning, WarningKind};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::admin::AdminAction;
 use crate::checks::{Extent, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::source::HistorySource;
 use crate::names::{EvidenceSource, Role};
 use crate::plan::{Unit, UnitRole};
-use crate::spec::FaultSpec;
-use crate::spec::admin::AdminAction;
 use crate::suite::definition::model::PhaseEndCondition;
 
 const RISK_COUNT: usize = Risk::ALL.len();
@@ -273,7 +273,7 @@ fn disturbs_input(unit: &Unit) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::state::risks::policy::Defaults;
+    use crate::checks::service::risks::policy::Defaults;
 
     #[test]
     fn an_older_plan_fails_a_risk_only_if_it_is_denied_and_observed() {

@@ -3,8 +3,8 @@
 
 use rustc_hash::FxHashSet;
 
-use crate::checks::promises::PUBLISH_TIMEOUTS;
 use crate::checks::queries::is_timeout;
+use crate::checks::script::PUBLISH_TIMEOUTS;
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::{BrokerKind, Operation};

@@ -8,7 +8,7 @@ use super::pass_rate::Repetitions;
 use super::unit::JudgedUnits;
 use super::validity::EvidenceProblem;
 use crate::checks::FindingResult;
-use crate::checks::state::questions::{Question, describe};
+use crate::checks::service::questions::{Question, describe};
 use crate::names::Cause;
 use crate::names::setting_names::SettingNames;
 use crate::plan::Cell;

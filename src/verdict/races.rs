@@ -1,11 +1,11 @@
 //! Applies witness runs to the units of a plan, and tells which of them are still missing.
 
 use super::state::{is_order_binding, learned_spec};
-use crate::checks::state::StateSpec;
-use crate::checks::state::races::free_run::may_be_reordered;
-use crate::checks::state::races::overlap::{Race, Undecided, Verdict};
-use crate::checks::state::races::{Lack, WitnessRun};
-use crate::checks::state::risks::{Assessment, Evidence};
+use crate::checks::service::StateSpec;
+use crate::checks::service::races::free_run::may_be_reordered;
+use crate::checks::service::races::overlap::{Race, Undecided, Verdict};
+use crate::checks::service::races::{Lack, WitnessRun};
+use crate::checks::service::risks::{Assessment, Evidence};
 use crate::evidence::History;
 use crate::evidence::source::HistorySource;
 use crate::plan::attempts::last_attempt_id;

@@ -1,4 +1,4 @@
-//! Judges a unit that runs a script. `checks::promises` gives its findings; this file adds the
+//! Judges a unit that runs a script. `checks::script` gives its findings; this file adds the
 //! receipts of its faults and its metrics.
 
 mod receipts;
@@ -14,7 +14,8 @@ use super::timeline::script::script_timeline;
 use super::unit::{JudgedUnit, UnitDetails};
 use super::validity::{EvidenceProblem, find_script_problems};
 use super::{Counts, EventAnomalies};
-use crate::checks::promises::{self, Setup, ShareGroup};
+use crate::checks::script::{self, Setup, ShareGroup};
+use crate::checks::spec::script::{Action, Script};
 use crate::checks::{Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::script::ScriptRecord;
@@ -23,7 +24,6 @@ use crate::names::{
     BrokerKind, CallOutcome, Cause, EventSet, EvidenceSource, ServerKind, TopicRole,
 };
 use crate::plan::Unit;
-use crate::spec::script::{Action, Script};
 use crate::suite::definition::model::SubscriptionType;
 use crate::suite::definition::version_range::VersionRange;
 use crate::suite::definition::vocabulary::RECORD_LOCK_SETTING;
@@ -40,7 +40,7 @@ pub(super) fn judge<'a>(
     run_id: &str,
     history: &History,
 ) -> JudgedUnit<'a> {
-    let findings = promises::examine(&model_setup(unit, script, history), script, history);
+    let findings = script::examine(&model_setup(unit, script, history), script, history);
     let observed = Observations::from_history(history);
     let anomalies = observed.anomalies(&findings);
     let mut judged = JudgedUnit::with_problems(unit, find_script_problems(unit, run_id, history));
@@ -60,9 +60,9 @@ pub(super) fn judge<'a>(
 }
 
 /// The symptoms of a script's violations, and its anomalies. Empty for another kind of unit.
-pub(crate) fn diagnose(unit: &Unit, history: &History) -> promises::Diagnosis {
-    let Some(script) = unit.script() else { return promises::Diagnosis::default() };
-    promises::Diagnosis::of(&model_setup(unit, script, history), script, history)
+pub(crate) fn diagnose(unit: &Unit, history: &History) -> script::Diagnosis {
+    let Some(script) = unit.script() else { return script::Diagnosis::default() };
+    script::Diagnosis::of(&model_setup(unit, script, history), script, history)
 }
 
 fn model_setup(unit: &Unit, script: &Script, history: &History) -> Setup {

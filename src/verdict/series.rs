@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use crate::checks::events::recovery::{Recovery, measure_recoveries};
 use crate::checks::fault_windows::{FaultWindow, fault_windows};
-use crate::checks::recovery::{Recovery, measure_recoveries};
 use crate::evidence::HistoryError;
 use crate::evidence::event::{Event, Record, SettleStep};
 use crate::evidence::store::scan_records;

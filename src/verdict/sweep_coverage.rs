@@ -1,12 +1,12 @@
 //! Checks that a crash-point sweep reached the commit and the ACK of its event.
 
 use super::validity::EvidenceProblem;
+use crate::checks::spec::frame::FrameSelector;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::event_id::event_id;
 use crate::names::{Cause, Role, kind_matches};
 use crate::plan::Unit;
-use crate::spec::frame::FrameSelector;
 use crate::wire::is_acknowledgment;
 
 /// `unit` is that of one crash point, and `recording` the traffic from which the sweep was planned.

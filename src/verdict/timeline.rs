@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use self::entries::{frame_entries, participants_and_entries};
 use self::service::ServiceTimeline;
 use super::{EventAnomalies, SourcedCount};
-use crate::checks::deliveries::count_deliveries;
-use crate::checks::disposition::{
+use crate::checks::events::deliveries::count_deliveries;
+use crate::checks::events::disposition::{
     Disposition, EventAccount, EventAccounts, EventFate, cached_accounts,
 };
 use crate::checks::{Finding, FindingResult, Scope};

@@ -1,7 +1,7 @@
 //! Finds the longest configured timer that can hold back a message from a protocol worker.
 
+use crate::checks::spec::FaultSpec;
 use crate::plan::Unit;
-use crate::spec::FaultSpec;
 use crate::suite::definition::handler::HandlerAction;
 use crate::suite::definition::model::WorkerSpec;
 use crate::suite::definition::waits::{option_ms, redelivery_timeout_of};

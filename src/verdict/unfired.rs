@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use super::unit::UnitStatus;
 use super::validity::EvidenceProblem;
 use crate::checks::queries::role_of;
-use crate::checks::state::EventAttribution;
+use crate::checks::service::EventAttribution;
+use crate::checks::spec::FaultSpec;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{Cause, Role};
 use crate::plan::Unit;
-use crate::spec::FaultSpec;
 
 /// A unit with a `state` check in which no fault fired.
 #[derive(Debug, Clone, Copy)]

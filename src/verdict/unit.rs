@@ -17,7 +17,8 @@ use super::{
     Counts, Durations, EventAnomalies, FaultReport, RunRecord, chaos, hang, script, slowness, state,
 };
 use crate::checks::queries::settle_step_done;
-use crate::checks::state::EventAttribution;
+use crate::checks::service::EventAttribution;
+use crate::checks::spec::FaultSpec;
 use crate::checks::{AlwaysOn, Extent, Finding, FindingResult, format_fault};
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;
@@ -25,7 +26,6 @@ use crate::evidence::source::{LoadError, LoadedHistory};
 use crate::names::setting_names::SettingNames;
 use crate::names::{Cause, EventSet};
 use crate::plan::Unit;
-use crate::spec::FaultSpec;
 
 /// The reason for a cancelled run. It names no unit, so that reports can group the cells that have
 /// this reason.

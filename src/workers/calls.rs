@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::protocol::{BrokerAddress, LineError, WorkItem};
+use crate::checks::spec::script::Action;
 use crate::evidence::event::script::{AssignmentChange, Delivery};
 use crate::names::{CallOutcome, Position, Properties};
-use crate::spec::script::Action;
 use crate::suite::definition::model::SubscriptionType;
 
 /// The stderr of the nth worker that serves calls is saved as `logs/<this>-<n>.stderr`.

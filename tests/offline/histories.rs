@@ -146,8 +146,8 @@ fn every_check_has_cases_for_all_three_results() {
         }
         covered.insert(spec.name());
     }
-    // `state` compares three histories; `src/checks/state/tests.rs` covers its three results.
-    // `exercised` never fails; `src/checks/exercised/tests.rs` covers its other results.
+    // `state` compares three histories; `src/checks/service/tests.rs` covers its three results.
+    // `exercised` never fails; `src/checks/events/exercised/tests.rs` covers its other results.
     for check in check_names().into_iter().filter(|name| !["state", "exercised"].contains(name)) {
         assert!(covered.contains(check), "{check} has no cases");
     }

@@ -16,10 +16,10 @@ use super::transport::{self, Address};
 use super::truststore::{self, Certificates};
 use crate::evidence::secrets;
 use crate::names::BrokerKind;
+use crate::names::user_file::{self, FileKind};
 use crate::plan::external::BrokerSettings;
 use crate::suite::definition::pins::is_pin;
 use crate::suite::loading::parse::parse_document_with_line;
-use crate::user_file::{self, FileKind};
 
 /// The tenant of a cluster file that names none, and of the runner's own Pulsar.
 pub(crate) const DEFAULT_TENANT: &str = "public";

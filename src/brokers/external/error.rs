@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use super::client_properties::PropertiesError;
 use super::cluster_file::MAX_PREFIX_BYTES;
 use crate::names::BrokerKind;
+use crate::names::user_file::{ReadError, ReadProblem};
 use crate::suite::loading::parse::DocumentError;
-use crate::user_file::{ReadError, ReadProblem};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ClusterError {

@@ -8,7 +8,7 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 
 use super::error::ClusterError;
 use super::jks;
-use crate::user_file::{self, FileKind};
+use crate::names::user_file::{self, FileKind};
 use crate::verdict::command::shell_quote;
 
 pub(super) type Certificates = Vec<CertificateDer<'static>>;

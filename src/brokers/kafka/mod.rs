@@ -40,11 +40,11 @@ pub(crate) use self::container::server_spec;
 pub(super) use self::failure::is_known_code;
 use self::failure::{RequestFailure, retry};
 use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, StoredMessage, UnitNames};
+use crate::checks::spec::admin::AdminAction;
+use crate::checks::spec::withhold::WithheldResource;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{LogEntry, ReadKind, TopicCounts};
 use crate::names::{BrokerKind, TopicRole};
-use crate::spec::admin::AdminAction;
-use crate::spec::withhold::WithheldResource;
 use crate::suite::definition::model::Topology;
 use crate::suite::definition::share_group::DLQ_PREFIX;
 

@@ -32,11 +32,11 @@ use self::admin::{AdminClient, AdminResponse, broker_error};
 pub(crate) use self::container::server_spec;
 use self::topic::Topic;
 use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, StoredMessage, UnitNames};
+use crate::checks::spec::admin::AdminAction;
+use crate::checks::spec::withhold::WithheldResource;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{ReadKind, TopicCounts};
 use crate::names::{BrokerKind, EvidenceSource, TopicRole};
-use crate::spec::admin::AdminAction;
-use crate::spec::withhold::WithheldResource;
 use crate::suite::definition::model::{ResourcePresence, Topology};
 use crate::wait::{self, PollOutcome};
 

@@ -12,6 +12,8 @@ use clap::builder::{ArgPredicate, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, Args, value_parser};
 
 use self::vary::VaryOptions;
+use crate::checks::spec::chaos::{MAX_STEPS, StepKind};
+use crate::checks::spec::duration::DurationSpec;
 use crate::cli::arguments::one_or_more;
 use crate::cli::option_error::OptionError;
 use crate::cli::run_reports::VARY_DIR;
@@ -23,8 +25,6 @@ use crate::drivers::generated::traffic::Property;
 use crate::drivers::planning::worker_dirs::{WorkerManifests, all_clients_have};
 use crate::drivers::service::description::Service;
 use crate::names::{BrokerKind, serialized_name};
-use crate::spec::chaos::{MAX_STEPS, StepKind};
-use crate::spec::duration::DurationSpec;
 use crate::suite::definition::handler::MAX_WORKLOAD_EVENTS;
 use crate::suite::definition::model::SubscriptionType;
 use crate::workers::protocol::STREAMED_WORKLOAD;

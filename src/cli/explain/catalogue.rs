@@ -1,6 +1,6 @@
 //! Prints the entries of the manual's catalogue: faulty and fixed code for each cause and risk.
 
-use crate::checks::state::risks::Risk;
+use crate::checks::service::risks::Risk;
 use crate::suite::loading::notation::is_same_keyword;
 
 const CATALOGUE: &str = include_str!("../../../docs/results/catalogue.md");

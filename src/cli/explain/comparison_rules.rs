@@ -1,6 +1,6 @@
 //! Explains the rules that decide what a difference in a service's state means.
 
-use crate::checks::state::rules::RULES;
+use crate::checks::service::rules::RULES;
 use crate::suite::loading::notation::is_same_keyword;
 
 pub(super) fn names() -> Vec<&'static str> {

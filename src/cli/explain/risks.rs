@@ -1,9 +1,9 @@
 //! Explains the risks and warnings that reports show for a service.
 
 use super::catalogue;
-use crate::checks::state::risks::Risk;
-use crate::checks::state::risks::policy::Consequence;
-use crate::checks::state::warnings::WarningKind;
+use crate::checks::service::risks::Risk;
+use crate::checks::service::risks::policy::Consequence;
+use crate::checks::service::warnings::WarningKind;
 use crate::reports::service::risks::advice;
 use crate::suite::loading::notation::is_same_keyword;
 

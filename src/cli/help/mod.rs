@@ -14,7 +14,7 @@ const OVERVIEW_TEMPLATE: &str = "{about}\n\n{usage-heading} {usage}{after-help}"
 const PAGE_TEMPLATE: &str = "{about}\n\n{usage-heading} {usage}\n\n{before-help}{all-args}";
 
 /// Changes only how the commands and options are shown.
-pub(super) fn arrange(program: Command) -> Command {
+pub(crate) fn arrange(program: Command) -> Command {
     let examples = format_examples(commands::EXAMPLES);
     let ending = "`ackproof COMMAND -h` shows the common options of a command, and `--help` all.\n\
         `ackproof --version` prints the version.";

@@ -19,9 +19,9 @@ use serde_json::Value;
 
 use self::keys::SUBCOMMANDS;
 use self::merge::Selection;
-pub(super) use self::refusal::refusal;
+pub(crate) use self::refusal::refusal;
 use self::settings::Setting;
-pub(super) use self::todos::open_todos;
+pub(crate) use self::todos::open_todos;
 use super::arguments::{option_value, options_of};
 use super::output;
 use crate::drivers::Error;
@@ -32,10 +32,10 @@ use crate::suite::loading::source::SourceFile;
 use crate::suite::validation::rule::Rule;
 use crate::suite::{self, Problem};
 
-pub(super) const FILE_NAMES: [&str; 2] = ["ackproof.yaml", "ackproof.yml"];
+pub(crate) const FILE_NAMES: [&str; 2] = ["ackproof.yaml", "ackproof.yml"];
 
 #[derive(Debug, Args)]
-pub(super) struct FileArguments {
+pub(crate) struct FileArguments {
     /// Read options from this service file instead of ./ackproof.yaml. Flags override the file.
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
@@ -46,8 +46,8 @@ pub(super) struct FileArguments {
 
 /// A command line to which the options of a service file were added.
 #[derive(Debug)]
-pub(super) struct Expanded {
-    pub(super) arguments: Vec<OsString>,
+pub(crate) struct Expanded {
+    pub(crate) arguments: Vec<OsString>,
     /// Names the file, and the keys of it that this run does not use.
     note: String,
     origins: Vec<Origin>,
@@ -63,7 +63,7 @@ struct Origin {
 
 /// Adds the options of the service file to a command line. `None` if it uses no such file.
 /// `dir` is searched for the default file.
-pub(super) fn expand(
+pub(crate) fn expand(
     parser: &Command,
     arguments: &[OsString],
     dir: &Path,
@@ -127,7 +127,7 @@ fn select_file(flags: &ArgMatches, dir: &Path) -> Option<PathBuf> {
 
 /// The `dir` of the service file that a command line selects, even if either is invalid. Each
 /// top-level entry is parsed alone, so that a syntax error in another does not hide it.
-pub(super) fn dir_despite_mistakes(typed: &[OsString], subcommand: &str) -> Option<PathBuf> {
+pub(crate) fn dir_despite_mistakes(typed: &[OsString], subcommand: &str) -> Option<PathBuf> {
     if options_of(typed).iter().any(|word| word == "--no-file") {
         return None;
     }
@@ -151,7 +151,7 @@ pub(super) fn dir_despite_mistakes(typed: &[OsString], subcommand: &str) -> Opti
 }
 
 /// The service file in a directory. A suite of that name is not one.
-pub(super) fn default_file(dir: &Path) -> Option<PathBuf> {
+pub(crate) fn default_file(dir: &Path) -> Option<PathBuf> {
     let paths = FILE_NAMES.map(|name| dir.join(name));
     paths.into_iter().find(|path| declared_kind(path) == DeclaredKind::Service)
 }
@@ -167,7 +167,7 @@ fn load(path: &Path) -> Result<SourceFile, Vec<Problem>> {
 }
 
 /// The problems of a service file, for both subcommands.
-pub(super) fn validate(parser: &Command, path: &Path) -> Vec<Problem> {
+pub(crate) fn validate(parser: &Command, path: &Path) -> Vec<Problem> {
     let source = match load(path) {
         Ok(source) => source,
         Err(problems) => return problems,
@@ -185,13 +185,13 @@ pub(super) fn validate(parser: &Command, path: &Path) -> Vec<Problem> {
 }
 
 /// The JSON Schema as it is printed.
-pub(super) fn schema_text(parser: &Command) -> String {
+pub(crate) fn schema_text(parser: &Command) -> String {
     format!("{:#}\n", schema::schema(parser))
 }
 
 impl Expanded {
     /// Says which file is in use, unless `--quiet` is set.
-    pub(super) fn announce(&self) {
+    pub(crate) fn announce(&self) {
         let mut options = self.arguments.iter().take_while(|argument| *argument != "--");
         if !options.any(|option| option == "--quiet") {
             output::message(&self.note);
@@ -199,7 +199,7 @@ impl Expanded {
     }
 
     /// Adds the file's lines to an error that names one of its options or quotes one of its values.
-    pub(super) fn locate(&self, error: Error) -> Error {
+    pub(crate) fn locate(&self, error: Error) -> Error {
         let Error::Usage(message) = error else { return error };
         let mut lines = vec![message.clone()];
         for origin in self.origins.iter().filter(|origin| origin.is_mentioned_in(&message)) {

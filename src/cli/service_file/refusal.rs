@@ -22,7 +22,7 @@ use crate::suite::validation::rule::Rule;
 const SUBCOMMAND: &str = "try";
 
 /// `None` also for a malformed file, whose problems [`super::validate`] reports.
-pub(in crate::cli) fn refusal(parser: &Command, path: &Path) -> Option<Problem> {
+pub(crate) fn refusal(parser: &Command, path: &Path) -> Option<Problem> {
     let source = load(path).ok()?;
     let settings = settings::read(parser, &source).ok()?;
     let mut server_configs = settings.iter().filter(|setting| setting.key.name == "server-config");

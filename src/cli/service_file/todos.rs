@@ -12,7 +12,7 @@ const MAX_TODOS: usize = 100;
 
 /// A warning for each line that starts with `# TODO`. A comment after a value is not reported,
 /// because its line may have a secret.
-pub(in crate::cli) fn open_todos(path: &Path) -> Vec<Problem> {
+pub(crate) fn open_todos(path: &Path) -> Vec<Problem> {
     let Ok(source) = load(path) else { return Vec::new() };
     let mut problems = Vec::new();
     let mut line_start = 0;

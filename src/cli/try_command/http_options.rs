@@ -5,9 +5,9 @@ use std::path::Path;
 
 use clap::Args;
 
+use crate::names::user_file::{self, FileKind, ReadProblem};
 use crate::suite::definition::endpoint::{EndpointSpec, RouteResponse};
 use crate::suite::definition::program::ServiceSpec;
-use crate::user_file::{self, FileKind, ReadProblem};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum HttpOptionError {

@@ -1,7 +1,7 @@
 //! The roles that the planner gives are those that a saved plan has when it is read.
 
 use super::tests::parse;
-use crate::checks::state::races::{Schedule, WitnessRun};
+use crate::checks::service::races::{Schedule, WitnessRun};
 use crate::plan::trial::{Renewed, Trial};
 use crate::plan::{PairMember, Plan, UnitRole};
 
@@ -41,7 +41,7 @@ fn every_role_and_trial_survives_saving() {
         plan.absorb(draft.clone().into_trial(trial, Renewed::AllUnits));
     }
     let text = serde_json::to_string(&plan).expect("JSON");
-    let saved: Plan = crate::erased::from_json(&text).expect("a plan");
+    let saved: Plan = crate::names::erased::from_json(&text).expect("a plan");
     assert_eq!(saved.cells, plan.cells);
     for (saved_unit, unit) in saved.units.iter().zip(&plan.units) {
         assert_eq!(saved_unit.role, unit.role, "{}", unit.id);

@@ -7,7 +7,7 @@ use crate::drivers::service::ServiceTest;
 use crate::names::{BrokerKind, ServerKind};
 
 /// Overrides the key of a service file.
-pub(in crate::cli) const NO_UPGRADE: &str = "none";
+pub(crate) const NO_UPGRADE: &str = "none";
 
 #[derive(Debug, Default, Args)]
 pub(crate) struct ServerOptions {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::checks::state::expectations::{QueryError, statement_of};
+use crate::checks::service::expectations::{QueryError, statement_of};
 use crate::cli::option_error::OptionError;
 
 pub(super) fn parse_pairs(

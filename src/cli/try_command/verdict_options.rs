@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 
-use crate::checks::state::risks::Risk;
-use crate::checks::state::risks::policy::AllowEntry;
+use crate::checks::service::risks::Risk;
+use crate::checks::service::risks::policy::AllowEntry;
 
 const ALL_RISKS: &str = "all";
 

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::fields;
-use super::rejudge::{Differences, RejudgedRun};
 use crate::cli::report::conformance_file;
 use crate::reports::conformance::{Conformance, LevelCounts, LevelResult};
 use crate::saved::digests::{ListedCells, cells_of_conformance, cells_of_report, outcomes_digest};
+use crate::saved::verify::fields;
+use crate::saved::verify::rejudge::{Differences, RejudgedRun};
 
 /// The sections that say what was tested. Rules decide all others.
 const IDENTITIES: [&str; 5] = ["version", "run", "versions", "contract", "evidence"];
@@ -16,7 +16,7 @@ const IDENTITIES: [&str; 5] = ["version", "run", "versions", "contract", "eviden
 /// The sections that the format has gained, each with the first revision that has it.
 const LATER_SECTIONS: [(&str, u32); 2] = [("coverage", 2), ("standings", 7)];
 
-pub(super) fn check(stored: &Conformance, rejudged: &RejudgedRun) -> Differences {
+pub(crate) fn check(stored: &Conformance, rejudged: &RejudgedRun) -> Differences {
     let run = &rejudged.run;
     let current = conformance_file(run, &run.report, stored.implementation.clone());
     let edits = fields::differences(&stored.to_json(), &current.to_json());
@@ -113,8 +113,8 @@ fn wrong_totals(results: &Conformance) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use super::super::rejudge::tests::{change_rule, sealed_run};
     use super::*;
+    use crate::saved::verify::rejudge::tests::{change_rule, sealed_run};
 
     #[test]
     fn a_changed_rule_lists_its_cell_and_does_not_excuse_a_total() {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use super::project::{Build, Project, Service};
 use super::shell::expand;
 use crate::evidence::hashing::sha256_of;
-use crate::user_file::{self, FileKind};
+use crate::names::user_file::{self, FileKind};
 
 impl Project {
     /// Gives a `build` to each service that runs the image of another, and links each build to

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::user_file::ReadError;
+use crate::names::user_file::ReadError;
 
 /// Compose's output is redacted before it is stored here.
 #[derive(Debug, thiserror::Error)]

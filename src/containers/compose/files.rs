@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use super::error::ComposeError;
 use super::project::{Project, invalid_output};
 use crate::evidence::secrets::redact;
+use crate::names::user_file::{self, FileKind};
 use crate::suite::loading::parse::parse_document;
-use crate::user_file::{self, FileKind};
 
 /// In the order in which Compose looks for them.
 pub(crate) const DEFAULT_NAMES: [&str; 4] =

@@ -8,7 +8,7 @@ use bollard::models::{Mount, MountType};
 
 use super::project::{FileSource, Project, Service, Volume};
 use crate::evidence::hashing::sha256_of;
-use crate::user_file::real_path;
+use crate::names::user_file::real_path;
 
 /// Where the images of common stores keep their data.
 const DATA_FOLDERS: [&str; 4] = ["/data", "/var/lib", "/var/log", "/bitnami"];

@@ -1,6 +1,6 @@
 //! The ways in which a test differs from `docker compose up`, which the user is told.
 
-use crate::spec::terminate::GRACE;
+use crate::checks::spec::terminate::GRACE;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Note {

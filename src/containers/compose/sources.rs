@@ -9,7 +9,7 @@ use super::addresses::addresses_in;
 use super::mounts::file_mounts;
 use super::project::{Project, Service};
 use super::words::{has_word, is_listed};
-use crate::user_file::{self, FileKind};
+use crate::names::user_file::{self, FileKind};
 
 /// These bound the time that a large repository takes. Shallow files are read first.
 const MAX_ENTRIES: usize = 5000;

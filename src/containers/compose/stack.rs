@@ -16,10 +16,10 @@ use super::project::{Build, Condition, FileSource, Project, Service, parse_durat
 use super::purpose::Purpose;
 use super::sources::read_small;
 use super::support::refuse_missing_dockerfile;
+use crate::checks::spec::terminate::GRACE;
 use crate::env::round::PerRound;
 use crate::evidence::secrets::{register_arguments, register_process, register_variable};
 use crate::names::BrokerKind;
-use crate::spec::terminate::GRACE;
 
 /// Pulsar's admin API, which the proxy does not serve.
 const PULSAR_HTTP_PORTS: [u16; 2] = [8080, 8443];

@@ -3,20 +3,20 @@
 
 use std::collections::BTreeMap;
 
-use crate::checks::agrees::AgreesSpec;
-use crate::checks::charges::ChargesSpec;
-use crate::checks::conserved::ConservedSpec;
-use crate::checks::dead_letters::{DeadLettersSpec, Fidelity};
-use crate::checks::drained::DrainedSpec;
-use crate::checks::effects::EffectsSpec;
-use crate::checks::issued::IssuedSpec;
-use crate::checks::order::{OrderBy, OrderSpec};
-use crate::checks::reads::ReadsSpec;
-use crate::checks::sums::SumsSpec;
+use crate::checks::events::agrees::AgreesSpec;
+use crate::checks::events::charges::ChargesSpec;
+use crate::checks::events::conserved::ConservedSpec;
+use crate::checks::events::dead_letters::{DeadLettersSpec, Fidelity};
+use crate::checks::events::drained::DrainedSpec;
+use crate::checks::events::effects::EffectsSpec;
+use crate::checks::events::issued::IssuedSpec;
+use crate::checks::events::order::{OrderBy, OrderSpec};
+use crate::checks::events::reads::ReadsSpec;
+use crate::checks::events::sums::SumsSpec;
+use crate::checks::spec::chaos::StepKind;
 use crate::checks::{Bound, CheckSpec};
 use crate::drivers::generated::scenario::{CONSUMER, PRODUCER, Scenario, failing_consumer, worker};
 use crate::names::{BrokerKind, EventSet, Role};
-use crate::spec::chaos::StepKind;
 use crate::suite::definition::control_spec::Defect;
 use crate::suite::definition::handler::{EventSelector, HandlerAction};
 use crate::suite::definition::model::{

@@ -3,7 +3,7 @@
 
 use std::cmp::Reverse;
 
-use crate::spec::chaos::{Step, StepFrame, StepKind};
+use crate::checks::spec::chaos::{Step, StepFrame, StepKind};
 
 /// A workload of this size is not reduced further.
 pub(super) const SMALL_WORKLOAD: u32 = 20;
@@ -198,8 +198,8 @@ mod tests {
     use proptest::test_runner::RngSeed;
 
     use super::*;
+    use crate::checks::spec::chaos::{ChaosSpec, Environment};
     use crate::names::BrokerKind;
-    use crate::spec::chaos::{ChaosSpec, Environment};
 
     fn scheduled(seed: u64, count: u32, events: u32) -> Case {
         let spec = ChaosSpec { seed: Some(seed), count: Some(count), ..ChaosSpec::default() };

@@ -6,19 +6,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::reference::ReferenceWorkers;
 use super::shrink::{Case, SMALL_WORKLOAD};
 use crate::checks::CheckSpec;
-use crate::checks::offsets::OffsetsSpec;
-use crate::checks::recovery::RecoverySpec;
+use crate::checks::events::offsets::OffsetsSpec;
+use crate::checks::events::recovery::RecoverySpec;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::chaos::{
+    COVERING_STEPS, COVERING_STEPS_WITH_HTTP, ChaosSpec, Environment, MAX_STEPS,
+    PULSAR_CLUSTER_STEPS, StepKind,
+};
+use crate::checks::spec::duration::DurationSpec;
 use crate::drivers::generated::scenario::{CONSUMER, FLOW, Limits, PRODUCER, Scenario};
 use crate::drivers::generated::traffic::Traffic;
 use crate::drivers::generated::yaml;
 use crate::drivers::service::description::Service;
 use crate::names::BrokerKind;
-use crate::spec::FaultSpec;
-use crate::spec::chaos::{
-    COVERING_STEPS, COVERING_STEPS_WITH_HTTP, ChaosSpec, Environment, MAX_STEPS,
-    PULSAR_CLUSTER_STEPS, StepKind,
-};
-use crate::spec::duration::DurationSpec;
 use crate::suite::definition::handler::EventSelector;
 
 /// Below the size limit of a suite file, with room for edits.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::checks::queries::source_positions;
-use crate::checks::state::{recorded_tables, totals};
+use crate::checks::service::{recorded_tables, totals};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::table::{Row, Table, TableKind};

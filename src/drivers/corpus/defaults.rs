@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::Recording;
 use super::damage::{Damage, Victim};
-use crate::checks::state::risks::policy::Consequence;
-use crate::checks::state::risks::{Assessment, refused_writes};
+use crate::checks::service::risks::policy::Consequence;
+use crate::checks::service::risks::{Assessment, refused_writes};
 use crate::evidence::History;
 use crate::evidence::source::HistorySource;
 use crate::names::Outcome::{self, Fail, Inconclusive, Pass};

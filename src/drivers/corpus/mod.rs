@@ -12,9 +12,9 @@ use std::process::Command;
 
 use rayon::prelude::*;
 
-use crate::checks::state::changes::StateChanges;
-use crate::checks::state::risks::policy::Defaults;
-use crate::checks::state::rules::RULES;
+use crate::checks::service::changes::StateChanges;
+use crate::checks::service::risks::policy::Defaults;
+use crate::checks::service::rules::RULES;
 use crate::evidence::source::HistorySource;
 use crate::saved::{Evidence, read_evidence};
 use crate::verdict::state::changes_of;

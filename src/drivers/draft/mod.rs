@@ -25,8 +25,8 @@ use self::names::has_word;
 use self::repository::Repository;
 use self::sources::Sources;
 pub(crate) use self::writer::Draft;
-use crate::checks::state::risks::Risk;
-use crate::checks::state::risks::policy::Consequence;
+use crate::checks::service::risks::Risk;
+use crate::checks::service::risks::policy::Consequence;
 use crate::containers::compose::project::{Project, Service};
 use crate::containers::compose::purpose::Purpose;
 

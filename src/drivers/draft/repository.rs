@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use super::names::has_word;
 use crate::containers::compose::project::Project;
-use crate::user_file::real_path;
-use crate::user_file::{self, FileKind};
+use crate::names::user_file::real_path;
+use crate::names::user_file::{self, FileKind};
 
 /// Bounds the time that a very large repository takes.
 const MAX_ENTRIES: usize = 20_000;

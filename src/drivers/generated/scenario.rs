@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::checks::CheckSpec;
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
+use crate::checks::spec::FaultSpec;
 use crate::names::{BrokerKind, EventSet, Level, Role};
 pub(crate) use crate::plan::baseline::worker;
-use crate::spec::FaultSpec;
 use crate::suite::definition::control_spec::{ControlOverrides, ControlSpec, Defect};
 use crate::suite::definition::handler::{EventSelector, HandlerAction, HandlerRule};
 use crate::suite::definition::model::{

@@ -193,7 +193,7 @@ fn list_item(value: &Value, indent: usize) -> String {
 mod tests {
     use super::*;
     use crate::checks::CheckSpec;
-    use crate::checks::drained::DrainedSpec;
+    use crate::checks::events::drained::DrainedSpec;
     use crate::drivers::generated::scenario::worker;
     use crate::names::{BrokerKind, Role};
     use crate::suite::definition::model::SubscriptionType;

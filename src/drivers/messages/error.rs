@@ -7,7 +7,7 @@ use super::export::Format;
 use super::export::error::ExportError;
 use super::export::event_id::MissingId;
 use crate::brokers::schemas::{Misfit, SchemaError};
-use crate::user_file::ReadProblem;
+use crate::names::user_file::ReadProblem;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum MessageError {

@@ -20,10 +20,10 @@ use self::export::{Content, Export, Format, Message};
 use crate::brokers::schemas::DecimalEncoding;
 use crate::checks::format_count;
 use crate::names::BrokerKind;
+use crate::names::user_file::{self, FileKind};
 use crate::suite::definition::program::{RawHeader, SampleMessage};
 use crate::suite::definition::program_placeholders::{Kind, misplaced};
 use crate::suite::definition::template::{self, has_event_id};
-use crate::user_file::{self, FileKind};
 use crate::wire::EVENT_ID_HEADER;
 
 /// With its framing, a message must fit Kafka's default limit of 1 MB.

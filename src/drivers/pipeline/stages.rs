@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::{Runner, output_dir};
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::source::{HistoryFiles, HistorySource};

@@ -6,7 +6,7 @@ use std::convert::Infallible;
 use super::Runner;
 use super::serial_runs::SerialRunPlanner;
 use super::stages::{FinishedStages, Staging};
-use crate::checks::state::races::WitnessRun;
+use crate::checks::service::races::WitnessRun;
 use crate::evidence::source::HistorySource;
 use crate::plan::attempts::last_attempt_id;
 use crate::plan::{Cell, Plan, Unit, UnitRole};

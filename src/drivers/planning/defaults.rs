@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use super::{RunnablePlan, pin, worker_dirs};
+use crate::checks::spec::FaultSpec;
 use crate::drivers::pipeline::pins_lock;
 use crate::drivers::{planning, stderr};
 use crate::env::checkout;
 use crate::names::{BrokerKind, ServerKind};
 use crate::plan::conformance::ConformanceProfile;
 use crate::plan::{Plan, Request};
-use crate::spec::FaultSpec;
 use crate::suite::loading::problem::{ProblemDetails, fail_on_errors};
 use crate::suite::validation::rule::Rule;
 use crate::suite::{self, LoadedFiles, Problem};

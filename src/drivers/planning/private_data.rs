@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use crate::completion::limits::ERROR_WORDS;
+use crate::checks::completion::limits::ERROR_WORDS;
 use crate::effects::postgres::migrations;
 use crate::env::dotenv;
 use crate::env::round::PerRound;

@@ -8,8 +8,8 @@ use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::erased;
 use crate::evidence::secrets::{self, UnsetVariable};
+use crate::names::erased;
 use crate::plan::Plan;
 use crate::suite::LoadedFiles;
 use crate::suite::definition::program::{SampleMessage, ServiceSpec, read_samples_file};

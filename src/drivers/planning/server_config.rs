@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::drivers::stderr;
+use crate::names::user_file::{self, FileKind};
 use crate::plan::server_config::{self, ConfigError, ConfigFiles, FileError};
 use crate::plan::{Plan, Request};
 use crate::suite::loading::problem::ProblemDetails;
 use crate::suite::loading::source::{SourceFile, YamlPath};
 use crate::suite::validation::rule::Rule;
 use crate::suite::{LoadedFiles, Problem};
-use crate::user_file::{self, FileKind};
 
 /// The files for a plan of the old version. A plan without upgrades takes the last file for each
 /// server, so this reverses their order.

@@ -10,7 +10,8 @@ use super::matrix::{Flow, Prelude, Setting};
 use super::pipeline::Intake;
 use super::scenarios::interrupted::Recoveries;
 use super::steps::{self, Observation, Step};
-use crate::checks::state::races::sharing::Sharing;
+use crate::checks::service::races::sharing::Sharing;
+use crate::checks::spec::FaultSpec;
 use crate::drivers::generated::scenario::{KEYS, PRODUCER};
 use crate::drivers::generated::traffic::is_key_shared;
 use crate::evidence::History;
@@ -24,7 +25,6 @@ use crate::names::interaction::{Dependency, Interaction, Operation, tcp};
 use crate::plan::share_groups::SHORT_LOCK_MS;
 use crate::run::admission::fixed_port;
 use crate::run::subjects::service::consumption::has_group;
-use crate::spec::FaultSpec;
 
 /// A longer timeout is outlasted only if `--outage` is as long.
 const LONGEST_DEFAULT_TIMEOUT_S: u16 = 20;

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 
 use super::description::Service;
 use super::impact;
+use crate::checks::spec::interaction::TopicOrder;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::trace::RequestTarget;
 use crate::names::event_id::ordinal_of;
-use crate::spec::interaction::TopicOrder;
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct CodePath {

@@ -6,12 +6,12 @@ use super::matrix::Prelude;
 use super::scenarios::Candidate;
 use super::scenarios::traffic::CRASH_SUFFIX;
 use super::selection::{Choice, Entry};
+use crate::checks::spec::FaultSpec;
 use crate::drivers::generated::scenario::Scenario;
 use crate::drivers::pipeline::stages::FinishedStages;
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
 use crate::plan::Cell;
-use crate::spec::FaultSpec;
 
 pub(super) fn observe(behaviour: &mut Behaviour, entries: &[Entry], finished: &FinishedStages) {
     let with_cell = entries.iter().filter_map(|Entry { candidate, .. }| {
@@ -123,10 +123,10 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::checks::spec::interaction::{Action, InteractionFault};
     use crate::drivers::service::impact::tests::serial_run;
     use crate::drivers::service::matrix::tests::service;
     use crate::names::interaction::{Dependency, Interaction, Operation};
-    use crate::spec::interaction::{Action, InteractionFault};
 
     #[test]
     fn a_lasting_error_is_repeated_with_as_many_attempts() {

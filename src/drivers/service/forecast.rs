@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use super::behaviour::Behaviour;
 use super::selection::{Choice, Entry};
 use super::{ServiceTest, saved_scenarios};
+use crate::checks::spec::FaultSpec;
 use crate::drivers::pipeline::guide;
 use crate::evidence::History;
 use crate::evidence::store::find_history;
@@ -13,7 +14,6 @@ use crate::names::identity::{TRY_PROPERTY, Trial, UnitId};
 use crate::names::interaction::Operation;
 use crate::plan::{Plan, Unit};
 use crate::saved;
-use crate::spec::FaultSpec;
 
 impl ServiceTest {
     /// The control and the selected scenarios that have the workload of the first fault-free runs.

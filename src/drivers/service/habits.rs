@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::steps;
-use crate::checks::state::{footprints, recorded_tables};
-use crate::completion::limits::{BEYOND_OVERLOAD, GROUP_EVENTS, OWN_PAUSE};
+use crate::checks::completion::limits::{BEYOND_OVERLOAD, GROUP_EVENTS, OWN_PAUSE};
+use crate::checks::service::{footprints, recorded_tables};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::names::{Consumed, UsedNames};

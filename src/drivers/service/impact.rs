@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::checks::state::{footprints, recorded_tables};
+use crate::checks::service::{footprints, recorded_tables};
 use crate::evidence::History;
 use crate::evidence::event::footprint::{Footprint, RowCounts, TableFootprint};
 use crate::evidence::event::table::{TableKind, events_in};

@@ -3,13 +3,13 @@
 
 use super::exploration::Exploration;
 use super::scenarios::RECOVERY_FAULT_ID;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::interaction::InteractionFault;
 use crate::drivers::pipeline::stages::FinishedStages;
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
 use crate::names::interaction::Operation;
 use crate::plan::{Cell, Plan};
-use crate::spec::FaultSpec;
-use crate::spec::interaction::InteractionFault;
 
 impl Exploration {
     /// The stage after the repeats, without the cells that are given up.
@@ -59,9 +59,9 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::checks::spec::interaction::Action;
     use crate::drivers::service::impact::tests::serial_run;
     use crate::names::interaction::{Dependency, Interaction};
-    use crate::spec::interaction::Action;
 
     #[test]
     fn only_a_recovery_or_an_ack_that_never_came_is_given_up() {

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::checks::spec::script::Action;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::script::ScriptRecord;
-use crate::spec::script::Action;
 
 /// Two exchanges on the wire that followed each other.
 pub(super) type Sequence = (String, String);

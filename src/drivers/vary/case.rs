@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use super::broker_options;
 use super::swarm::Owner;
 use crate::checks::format_count;
+use crate::checks::spec::restart::ShutdownMode;
+use crate::checks::spec::script::{Action, Script, Step};
 use crate::drivers::generated::scenario::Scenario;
 use crate::drivers::generated::yaml;
 use crate::names::{BrokerKind, Level};
-use crate::spec::restart::ShutdownMode;
-use crate::spec::script::{Action, Script, Step};
 use crate::suite::definition::model::SubscriptionType;
 use crate::suite::definition::vary::{Feature, Order};
 

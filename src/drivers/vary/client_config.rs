@@ -14,12 +14,12 @@ use super::case::OptionGroup;
 use crate::evidence::secrets::is_secret_name;
 use crate::names::key_filter::{KeyFilter, is_dotted_words};
 use crate::names::properties::{self, Entry};
+use crate::names::user_file::{self, FileKind, ReadProblem};
 use crate::names::{BrokerKind, Role};
 use crate::suite::definition::ignored_options;
 use crate::suite::definition::manifest::ClientManifest;
 use crate::suite::definition::options::{AllowedValues, ClientOptions};
 use crate::suite::definition::vary::Order;
-use crate::user_file::{self, FileKind, ReadProblem};
 
 // These lists have folded names. They cover the connection, the identity of a client, classes of
 // the application, and the start position, because a script must read all that it sends.

@@ -1,7 +1,7 @@
 //! Estimates the cost of a case in seconds. The weights are rough, and serve only to rank seeds.
 
 use super::case::Case;
-use crate::spec::script::{Action, Step};
+use crate::checks::spec::script::{Action, Step};
 
 /// For opening the first clients, draining and judging.
 const BASE_S: f64 = 3.0;

@@ -92,7 +92,7 @@ impl Coverage {
 mod tests {
     use super::super::generate;
     use super::*;
-    use crate::spec::script::{Action, Step};
+    use crate::checks::spec::script::{Action, Step};
 
     #[test]
     fn a_step_is_covered_only_if_it_has_happened() {

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use super::generate::tests::{kafka_client, kafka_space};
 use super::space::Space;
 use super::traits::{self, Trait};
+use crate::checks::spec::script::{Action, Shape};
 use crate::drivers::planning::worker_dirs;
 use crate::names::BrokerKind;
-use crate::spec::script::{Action, Shape};
 use crate::suite::definition::manifest::ClientManifest;
 use crate::suite::definition::vary::Mode;
 

@@ -13,8 +13,8 @@ use super::case::consumers_after;
 use super::random::Random;
 use super::swarm::{MAX_WAIT_MS, Owner, Swarm};
 use super::world::Pattern;
+use crate::checks::spec::script::{Action, Shape, Step};
 use crate::names::BrokerKind;
-use crate::spec::script::{Action, Shape, Step};
 use crate::suite::definition::vary::{LimitUnit, Mode};
 
 const MAX_STREAM_EVENTS: u32 = 2000;

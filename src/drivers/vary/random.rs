@@ -1,6 +1,6 @@
 //! The random choices of a seed. They use only integers, so they are the same on every platform.
 
-use crate::spec::chaos::schedule::SplitMix64;
+use crate::checks::spec::chaos::schedule::SplitMix64;
 
 pub(super) struct Random(SplitMix64);
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::activity::Activity;
 use super::symptom::Symptom;
-use crate::checks::promises::Diagnosis;
+use crate::checks::script::Diagnosis;
 use crate::checks::{FindingResult, format_count};
 use crate::evidence::History;
 use crate::names::{Cause, Outcome};
@@ -244,8 +244,8 @@ impl fmt::Display for Tally {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::promises::{self, SymptomKind};
-    use crate::spec::script::Action;
+    use crate::checks::script::{self, SymptomKind};
+    use crate::checks::spec::script::Action;
 
     fn of_five_runs(violated: u32) -> Tally {
         Tally { violated, kept: 5 - violated, runs: 5 }
@@ -253,7 +253,7 @@ mod tests {
 
     #[test]
     fn a_reference_that_was_spared_a_fault_rules_out_no_anomaly() {
-        let anomaly = crate::checks::promises::Anomaly::PublishError;
+        let anomaly = crate::checks::script::Anomaly::PublishError;
         let symptom = Symptom::Anomaly { has_faults: true, anomaly };
         let mut unaffected = RunResult::default();
         unaffected.activity.fired_steps.insert(2);
@@ -268,8 +268,7 @@ mod tests {
     #[test]
     fn a_hang_recurs_in_any_call_but_an_error_only_in_its_own() {
         for (kind, recurs) in [(SymptomKind::NoReturn, true), (SymptomKind::CallFailed, false)] {
-            let in_call =
-                |call| Symptom::Promise(promises::Symptom { promise: "calls", kind, call });
+            let in_call = |call| Symptom::Promise(script::Symptom { promise: "calls", kind, call });
             let mut run = RunResult::default();
             run.symptoms.insert(in_call(Some(Action::Commit)), String::new());
             assert_eq!(run.has(&in_call(Some(Action::CloseConsumer))), recurs);

@@ -162,12 +162,12 @@ fn combine(base: &Case, mut successes: Vec<(u32, Edit)>) -> Vec<Case> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checks::spec::script::{Action, Step};
     use crate::drivers::vary::broker_options::BATCH_INDEX_ACK;
     use crate::drivers::vary::generate::{
         self,
         tests::{kafka_space, pulsar_space},
     };
-    use crate::spec::script::{Action, Step};
 
     /// Needs batching, and a nack after a send of at least two events.
     fn has_bug(case: &Case) -> bool {

@@ -2,8 +2,8 @@
 
 use super::case::OptionGroup;
 use super::world::World;
+use crate::checks::spec::script::Action;
 use crate::names::BrokerKind;
-use crate::spec::script::Action;
 use crate::suite::definition::vary::{LimitUnit, Mode};
 
 /// Longer timers do not expire within a seed.

@@ -2,13 +2,13 @@
 
 use std::fmt;
 
-use crate::checks::promises::{self, Anomaly, SymptomKind};
+use crate::checks::script::{self, Anomaly, SymptomKind};
 
 /// In the order in which they are reported.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Symptom {
     /// One way to violate a promise.
-    Promise(promises::Symptom),
+    Promise(script::Symptom),
     /// Another failed check, by its name.
     Check(String),
     /// No promise forbids it. It is so usual after faults that those scripts are kept apart.

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 
 use super::case::{self, Case};
 use super::results::Version;
+use crate::checks::spec::script::Action;
 use crate::drivers::generated::Workspace;
 use crate::drivers::planning::RunnablePlan;
 use crate::drivers::planning::generated::Planner;
 use crate::drivers::run_command::RunCommand;
 use crate::drivers::stderr;
 use crate::plan::{Plan, Request};
-use crate::spec::script::Action;
 use crate::suite::Problem;
 
 pub(super) const UPGRADE_FILE: &str = "upgrade.yaml";

@@ -5,9 +5,9 @@ use std::fmt;
 
 use super::case::{Case, OptionGroup};
 use super::space::Space;
+use crate::checks::spec::interaction::Action as Handling;
+use crate::checks::spec::script::{Action, Shape, Step};
 use crate::names::serialized_name;
-use crate::spec::interaction::Action as Handling;
-use crate::spec::script::{Action, Shape, Step};
 use crate::suite::definition::model::SubscriptionType;
 use crate::suite::definition::vary::Mode;
 use crate::wire::catalog::{self, Needs, RequestKind};

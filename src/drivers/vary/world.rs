@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use super::random::Random;
 use super::seeds::block_of;
 use super::space::Space;
+use crate::checks::spec::restart::ShutdownMode;
+use crate::checks::spec::script::{Action, Shape, Step};
 use crate::names::BrokerKind;
-use crate::spec::restart::ShutdownMode;
-use crate::spec::script::{Action, Shape, Step};
 use crate::suite::definition::model::SubscriptionType;
 use crate::suite::definition::vary::Mode;
 

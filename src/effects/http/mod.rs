@@ -28,7 +28,7 @@ pub(crate) use self::call::Call;
 use self::server::FullResponse;
 pub(crate) use self::server::{Exchange, serve};
 use super::rows::{MAX_ROWS, clock_columns};
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::event::table::{Row, Table, TableKind, is_within};
 use crate::suite::definition::endpoint::{EndpointSpec, route_matches, url_placeholder};

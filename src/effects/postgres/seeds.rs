@@ -4,7 +4,7 @@ use sqlx::{AssertSqlSafe, Row as _};
 
 use super::snapshot::keep_clocks;
 use super::{UnitDatabase, unsigned};
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 use crate::effects::rows::MAX_ROWS;
 use crate::env::EnvError;
 use crate::evidence::event::table::{Seed, Table};

@@ -6,7 +6,7 @@ use sqlx::postgres::PgRow;
 use sqlx::{AssertSqlSafe, Row as _};
 
 use super::{UnitDatabase, quote_identifier, unsigned};
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 use crate::effects::rows::{MAX_ROWS, is_today, normalize_row};
 use crate::env::EnvError;
 use crate::evidence::event::table::{REFERENCED_EVENT_SUFFIX, Row, Seed, Table, TableKind};

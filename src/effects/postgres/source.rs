@@ -6,7 +6,7 @@ use async_trait::async_trait;
 
 use super::services::EffectTables;
 use super::{EffectsDatabase, UnitDatabase, migrations};
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 use crate::effects::{EffectSource, Migrator, are_recorded_late};
 use crate::env::EnvError;
 use crate::evidence::event::table::Table;

@@ -71,7 +71,7 @@ fn conceal(field: &str, value: &mut String) {
 }
 
 /// Conceals the messages and audit rows in the history of a service. Its final tables are
-/// concealed by `checks::state::disclosure`, which knows what their comparison needs.
+/// concealed by `checks::service::disclosure`, which knows what their comparison needs.
 #[derive(Debug)]
 pub(crate) struct RecordFilter {
     /// The message properties whose values stay readable.

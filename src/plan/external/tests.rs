@@ -7,12 +7,12 @@ use std::path::Path;
 use super::groups::{GroupLack, GroupNeeds, mark_lacks};
 use super::{BrokerSettings, option_values, restrict, timers, unmet_need};
 use crate::checks::CheckSpec;
-use crate::checks::recovery::RecoverySpec;
+use crate::checks::events::recovery::RecoverySpec;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::duration::DurationSpec;
 use crate::names::BrokerKind;
 use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
 use crate::plan::{Plan, Request, Unit};
-use crate::spec::FaultSpec;
-use crate::spec::duration::DurationSpec;
 
 fn core_plan() -> Plan {
     let path = Path::new("fixtures/workers/rust/worker.yaml");
@@ -84,7 +84,7 @@ fn the_factor_is_saved_as_a_server_setting() {
     plan.units = vec![subject(&plan, "ack-timeout/past-limit").clone()];
     let saved = serde_json::to_value(&plan).unwrap();
     assert_eq!(saved["units"][0]["topology"]["server"]["kafka"]["ackproof:timer-factor"], "4");
-    let read: Plan = crate::erased::from_value(saved.clone()).unwrap();
+    let read: Plan = crate::names::erased::from_value(saved.clone()).unwrap();
     assert_eq!(read.units[0].timer_factor.map(u64::from), Some(4));
     assert_eq!(read.units[0].topology, plan.units[0].topology);
     assert_eq!(serde_json::to_value(&read).unwrap(), saved);

@@ -5,12 +5,12 @@ use std::borrow::Cow;
 use std::num::NonZeroU64;
 
 use crate::checks::CheckSpec;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::duration::DurationSpec;
+use crate::checks::spec::frame::FrameAction;
+use crate::checks::spec::freeze::FreezeSpec;
+use crate::checks::spec::stall::{StallEnd, StallSpec};
 use crate::plan::Unit;
-use crate::spec::FaultSpec;
-use crate::spec::duration::DurationSpec;
-use crate::spec::frame::FrameAction;
-use crate::spec::freeze::FreezeSpec;
-use crate::spec::stall::{StallEnd, StallSpec};
 use crate::suite::definition::effective_scenario::EffectiveScenario;
 use crate::suite::definition::handler::HandlerAction;
 use crate::suite::definition::waits::compute_waits;

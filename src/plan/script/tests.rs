@@ -7,10 +7,10 @@ use std::path::Path;
 use serde_json::json;
 
 use crate::checks::PinSubject;
+use crate::checks::spec::script::{Action, CAPABILITY, TOPICS_CAPABILITY};
 use crate::names::{BrokerKind, ServerKind};
 use crate::plan::external::{self, BrokerSettings};
 use crate::plan::{Cell, Plan, Request, SubjectMode, Unit, build};
-use crate::spec::script::{Action, CAPABILITY, TOPICS_CAPABILITY};
 use crate::suite::definition::manifest::{self, ClientManifest};
 use crate::suite::{LoadedFiles, load};
 

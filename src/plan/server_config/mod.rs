@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 pub(crate) use self::files::{ConfigError, ConfigFiles, FileError};
 pub(crate) use self::reasons::Reason;
 use super::{Plan, ServerKey};
+use crate::checks::spec::swap::ServerUpgradePath;
 use crate::names::BrokerKind;
-use crate::spec::swap::ServerUpgradePath;
 
 /// What one version of a server takes from its files. It has no value that is left out, because
 /// that can be a secret.

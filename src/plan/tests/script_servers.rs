@@ -1,9 +1,9 @@
 //! Tests which servers the plan gives to scripts with server steps.
 
 use super::{build_or_panic, fixture_request, fixture_suite, unit};
+use crate::checks::spec::script::{Action, CAPABILITY, Script, Step};
 use crate::names::BrokerKind;
 use crate::plan::{LeaseKind, Plan};
-use crate::spec::script::{Action, CAPABILITY, Script, Step};
 
 /// Plans a script that rolls three Kafka brokers.
 fn rolling_plan(has_upgrade_path: bool) -> Plan {

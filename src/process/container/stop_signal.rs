@@ -1,7 +1,7 @@
 //! Finds the signal with which Docker would stop a container. It is a plain number, because
 //! rustix's `Signal` cannot be a real-time one.
 
-use crate::spec::terminate::SIGNAL_NAMES;
+use crate::checks::spec::terminate::SIGNAL_NAMES;
 
 /// Docker has glibc's numbers, whichever C library the image or the runner uses.
 const RTMIN: i32 = 34;

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::erased;
+use crate::names::erased;
 use crate::names::{Cause, Outcome};
 use crate::reports::json::FindingPart;
 use crate::reports::wording::variant_suffix;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::ServiceRun;
 use super::questions::yaml_list;
-use crate::checks::state::risks::Risk;
-use crate::checks::state::risks::policy::{AllowEntry, Consequence};
+use crate::checks::service::risks::Risk;
+use crate::checks::service::risks::policy::{AllowEntry, Consequence};
 
 impl ServiceRun<'_> {
     /// The entries that the observed risks with such a consequence have used, or lack.

@@ -16,7 +16,7 @@ use self::removed_versions::{RemovedVersion, Senders};
 use self::settings::{Replacement, Setting};
 use self::times::Measure;
 use crate::checks::format_count;
-use crate::checks::state::footprints;
+use crate::checks::service::footprints;
 use crate::evidence::History;
 use crate::evidence::event::{Event, SettleStep};
 use crate::names::client_setting::ClientSetting;

@@ -1,10 +1,10 @@
 //! Says why a scenario of `try` did not pass, in the terms of its options. The reason of its cell
 //! is in those of the generated suite, which the user has not written.
 
-use crate::checks::drained::is_past_end;
-use crate::checks::state::expectations;
-use crate::checks::state::incomparable::Incomparable;
-use crate::checks::state::races::overlap::Undecided;
+use crate::checks::events::drained::is_past_end;
+use crate::checks::service::expectations;
+use crate::checks::service::incomparable::Incomparable;
+use crate::checks::service::races::overlap::Undecided;
 use crate::checks::{Finding, FindingResult, format_count, format_ids};
 use crate::evidence::event::decision::GiveUp;
 use crate::names::Cause;

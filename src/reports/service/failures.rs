@@ -10,7 +10,7 @@ use super::risks::fails_only_by_risks;
 use super::rows::diff_lines;
 use super::stall::StallKind;
 use super::{ServiceRun, comparison, queries, race};
-use crate::checks::state::expectations::describe_violation;
+use crate::checks::service::expectations::describe_violation;
 use crate::checks::{FindingResult, format_ids};
 use crate::names::Outcome;
 use crate::names::setting_names::SettingNames;

@@ -2,14 +2,14 @@
 //! that scenario's own history, and none changes its outcome.
 
 use super::evidence::ScenarioEvidence;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::interaction::Action;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::trace::TracedAction;
 use crate::names::Cause;
 use crate::names::event_id::event_id;
 use crate::plan::Unit;
-use crate::spec::FaultSpec;
-use crate::spec::interaction::Action;
 use crate::verdict::diagnosis::{CauseKind, Symptom, changed_tables};
 
 impl ScenarioEvidence<'_> {

@@ -1,7 +1,7 @@
 //! Says in a line or two what one event does, so that a user can see that it is too little.
 
 use crate::checks::format_count;
-use crate::checks::state::footprints;
+use crate::checks::service::footprints;
 use crate::evidence::History;
 use crate::evidence::event::footprint::{Footprint, TableFootprint};
 use crate::evidence::event::table::TableKind;

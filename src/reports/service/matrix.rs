@@ -5,11 +5,11 @@ use super::evidence::ScenarioEvidence;
 use super::facts::{Combination, Coverage};
 use super::result::{MatrixEntry, ServiceResult};
 use super::{ServiceRun, scenario_id};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::interaction::{Action, InteractionFault, RequestError};
+use crate::checks::spec::outage::Interruption;
 use crate::names::interaction::Interaction;
 use crate::names::serialized_name;
-use crate::spec::FaultSpec;
-use crate::spec::interaction::{Action, InteractionFault, RequestError};
-use crate::spec::outage::Interruption;
 use crate::wire::SqlError;
 
 impl ServiceRun<'_> {

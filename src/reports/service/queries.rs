@@ -1,7 +1,7 @@
 //! Formats the rows that `expect` queries have returned.
 
 use super::rows::fit;
-use crate::checks::state::expectations::describe_violation;
+use crate::checks::service::expectations::describe_violation;
 use crate::evidence::event::query::QueryResult;
 
 /// One line for each query.

@@ -3,8 +3,8 @@
 
 use super::page::TEXT_COLUMNS;
 use crate::checks::format_count;
-use crate::checks::state::changes::RowChange;
-use crate::checks::state::races::overlap::Race;
+use crate::checks::service::changes::RowChange;
+use crate::checks::service::races::overlap::Race;
 use crate::evidence::event::checkpoint::Checkpoint;
 use crate::names::event_id::event_id;
 use crate::reports::text::escape_line;
@@ -128,7 +128,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::checks::state::races::overlap::SerialOrder;
+    use crate::checks::service::races::overlap::SerialOrder;
     use crate::evidence::event::checkpoint::Hold;
 
     /// Both events send this query, and leave this value in the row that the other should have.

@@ -3,8 +3,8 @@
 use super::ServiceRun;
 use super::result::ObservedRisk;
 use crate::checks::FindingResult;
-use crate::checks::state::risks::Risk;
-use crate::checks::state::risks::policy::Consequence;
+use crate::checks::service::risks::Risk;
+use crate::checks::service::risks::policy::Consequence;
 use crate::reports::notices;
 use crate::verdict::CellReport;
 use crate::verdict::notices::Notice;

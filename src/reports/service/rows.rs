@@ -2,7 +2,7 @@
 
 use super::page::TEXT_COLUMNS;
 use crate::checks::format_count;
-use crate::checks::state::changes::{FieldChange, RowChange, TableChanges};
+use crate::checks::service::changes::{FieldChange, RowChange, TableChanges};
 use crate::evidence::secrets::digests_in;
 use crate::reports::text::escape_line;
 

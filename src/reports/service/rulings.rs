@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::ServiceRun;
-use crate::checks::state::changes::{RowChange, RuledChange};
+use crate::checks::service::changes::{RowChange, RuledChange};
 use crate::checks::{format_count, format_ids};
 
 /// How many differences one entry describes.

@@ -9,7 +9,7 @@ use super::result::{
 };
 use super::risks::advice;
 use crate::checks::format_count;
-use crate::checks::state::risks::policy::Consequence;
+use crate::checks::service::risks::policy::Consequence;
 use crate::names::{Outcome, serialized_name};
 use crate::reports::wording;
 use crate::verdict::RunReport;

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::logs;
-use crate::checks::state::check_ins;
+use crate::checks::service::check_ins;
 use crate::evidence::source::HistorySource;
 use crate::plan::{Plan, Unit};
 use crate::verdict::timeline::TimelineEntryKind::End;

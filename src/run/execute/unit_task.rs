@@ -20,6 +20,7 @@ use super::cohorts::Membership;
 use super::head_start::HeadStart;
 use super::{SharedState, create_folder};
 use crate::brokers::{Broker, UnitNames};
+use crate::checks::spec::script::Script;
 use crate::containers::compose::sandbox::Sandbox;
 use crate::effects::postgres::replication::logical_server;
 use crate::effects::postgres::source;
@@ -44,7 +45,6 @@ use crate::run::triggers::chaos;
 use crate::run::{
     ProgressSender, admission, feed, reads, references, runtime, user_data, workload,
 };
-use crate::spec::script::Script;
 use crate::verdict::UnitRun;
 use crate::wait::{Deadline, micros, millis};
 use crate::workers::live::WorkerMessage;

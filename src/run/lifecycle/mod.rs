@@ -11,13 +11,13 @@ use async_trait::async_trait;
 use tokio::sync::MutexGuard;
 
 use super::subjects::Subject;
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
+use crate::checks::spec::FaultSpec;
 use crate::effects::{self, EffectSource};
 use crate::env::EnvError;
 use crate::evidence::event::table::Table;
 use crate::evidence::event::{Event, SettleStep};
 use crate::faults::target::Target;
-use crate::spec::FaultSpec;
 use crate::suite::definition::model::Phase;
 
 /// The operations on servers and processes that the life cycle puts in order. A step of settling

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use super::UnitProgress;
+use crate::checks::spec::kill::SIGKILL;
 use crate::evidence::event::{Exit, Process};
-use crate::spec::kill::SIGKILL;
 
 #[derive(Debug, Default)]
 pub(super) struct ProcessTable {

@@ -8,9 +8,9 @@ use tokio::sync::MutexGuard;
 use super::session::Session;
 use super::state::Consumer;
 use super::steps::thread_number;
+use crate::checks::spec::script::{Action, Step};
 use crate::evidence::event::script::Delivery;
 use crate::names::BrokerKind;
-use crate::spec::script::{Action, Step};
 use crate::workers::calls::{Arguments, ConsumerArguments, DeadLetterPolicy};
 
 const DEFAULT_RETRY_DELAY_MS: u32 = 100;

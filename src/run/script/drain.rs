@@ -8,10 +8,10 @@ use super::polling::{ROUND, ROUND_MS};
 use super::producer::REOPEN_INTERVAL;
 use super::session::{Halt, Session};
 use super::timeouts::{Timeouts, discovery_interval};
+use crate::checks::spec::script::{Action, Step};
 use crate::env::EnvError;
 use crate::evidence::event::script::{Delivery, ScriptRecord};
 use crate::names::BrokerKind;
-use crate::spec::script::{Action, Step};
 use crate::wait;
 
 /// The broker can reject a consumer until it has noticed that the previous one has gone.

@@ -4,10 +4,10 @@
 use std::time::Instant;
 
 use super::session::Session;
+use crate::checks::spec::script::{Action, Step};
 use crate::evidence::event::script::ScriptRecord;
 use crate::names::Properties;
 use crate::names::event_id::event_id;
-use crate::spec::script::{Action, Step};
 
 impl Session<'_> {
     pub(super) async fn inject(self, step: &Step) {

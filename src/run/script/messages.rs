@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::checks::spec::script::{Action, Step};
 use crate::evidence::event::script::Delivery;
-use crate::spec::script::{Action, Step};
 
 #[derive(Default)]
 pub(super) struct Messages {

@@ -1,5 +1,5 @@
 //! Runs a unit whose workload is a script: makes each step's calls through one worker process,
-//! drains the subscription, and records everything for `checks::promises`.
+//! drains the subscription, and records everything for `checks::script`.
 
 mod consumers;
 mod drain;
@@ -32,11 +32,11 @@ use super::hello::PlannedClient;
 use super::servers::{ClassifiedError, Server};
 use crate::brokers::UnitNames;
 use crate::checks::Pin;
+use crate::checks::spec::script::{Script, topic_name};
 use crate::evidence::Recorder;
 use crate::evidence::event::Event;
 use crate::names::Role;
 use crate::plan::Unit;
-use crate::spec::script::{Script, topic_name};
 
 /// A unit with a script, and what it runs on.
 pub(super) struct ScriptUnit<'a> {

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use super::session::Session;
 use super::state::{Party, State};
 use super::timeouts::duration_option;
+use crate::checks::spec::script::{Action, Step};
 use crate::names::BrokerKind;
-use crate::spec::script::{Action, Step};
 use crate::wait;
 use crate::workers::calls::Arguments;
 

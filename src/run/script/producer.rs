@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use super::session::Session;
 use super::steps::{length_of, thread_number};
+use crate::checks::spec::script::{Action, Shape, Step};
 use crate::run::workload;
-use crate::spec::script::{Action, Shape, Step};
 use crate::wait;
 use crate::workers::calls::{Arguments, SendItem};
 

@@ -3,13 +3,13 @@
 use super::pool::WorkerOutput;
 use super::session::{Halt, Session};
 use super::state::{Party, RunningCall};
+use crate::checks::spec::kill::SIGKILL;
+use crate::checks::spec::script::Action;
 use crate::env::EnvError;
 use crate::evidence::event::script::{AssignmentChange, Delivery, ScriptRecord};
 use crate::evidence::event::{Event, Exit};
 use crate::names::{CallOutcome, Cause, Properties};
 use crate::run::servers::ClassifiedError;
-use crate::spec::kill::SIGKILL;
-use crate::spec::script::Action;
 use crate::workers::calls::Reply;
 
 impl Session<'_> {

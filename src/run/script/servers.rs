@@ -19,6 +19,8 @@ use self::injector::cluster_error;
 use self::topics::StableLog;
 use crate::brokers::kafka::leadership::{LeaderEpochs, Leadership, Topics};
 use crate::brokers::{Broker, UnitNames};
+use crate::checks::spec::admin::AdminAction;
+use crate::checks::spec::script::{Action, Script, Step};
 use crate::env::EnvError;
 use crate::evidence::Recorder;
 use crate::names::{BrokerKind, Cause, TopicRole};
@@ -26,8 +28,6 @@ use crate::plan::server_steps::ServerWideStep;
 use crate::plan::{LeaseKind, Unit};
 use crate::run::reads;
 use crate::run::servers::{ClassifiedError, Server};
-use crate::spec::admin::AdminAction;
-use crate::spec::script::{Action, Script, Step};
 use crate::wait;
 
 /// Runs a server step when it is polled. Its output says why the step is not confirmed.

@@ -10,13 +10,13 @@ use super::ScriptUnit;
 use super::faults::RequestFaults;
 use super::pool::CallWorker;
 use super::state::{RunningCall, State};
+use crate::checks::spec::script::Action;
 use crate::env::EnvError;
 use crate::evidence::event::Event;
 use crate::evidence::event::script::{Invocation, ScriptRecord};
 use crate::evidence::secrets::resolve_references;
 use crate::names::Properties;
 use crate::run::servers::ClassifiedError;
-use crate::spec::script::Action;
 use crate::workers::calls::{Arguments, Request};
 
 /// Waiting this long for the response to a ping costs less than a new worker.

@@ -3,11 +3,11 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use crate::checks::spec::chaos::schedule::SplitMix64;
+use crate::checks::spec::script::Shape;
 use crate::evidence::event::PlannedEvent;
 use crate::evidence::hashing::sha256_of;
 use crate::names::Properties;
-use crate::spec::chaos::schedule::SplitMix64;
-use crate::spec::script::Shape;
 use crate::workers::protocol::WorkItem;
 
 const SHORT_HEADERS: u32 = 20;

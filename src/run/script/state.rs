@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use super::hang_timer::HangTimer;
 use super::messages::Messages;
+use crate::checks::spec::script::Action;
 use crate::evidence::event::script::Invocation;
 use crate::names::Properties;
-use crate::spec::script::Action;
 
 #[derive(Default)]
 pub(super) struct State {

@@ -8,7 +8,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 
 use super::session::Session;
 use super::timeouts::publish_timeout;
-use crate::spec::script::{Action, Step};
+use crate::checks::spec::script::{Action, Step};
 use crate::wait;
 
 /// Enough for a producer to send its last batch by itself.

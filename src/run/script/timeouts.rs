@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::ScriptUnit;
 use super::state::State;
+use crate::checks::spec::script::{Action, Script};
 use crate::names::{BrokerKind, Properties};
-use crate::spec::script::{Action, Script};
 use crate::suite::definition::vocabulary::RECORD_LOCK_SETTING;
 
 const HANG_TIMEOUT: Duration = Duration::from_secs(25);

@@ -3,7 +3,7 @@
 
 use super::session::Session;
 use super::state::Transaction;
-use crate::spec::script::{Action, Step};
+use crate::checks::spec::script::{Action, Step};
 use crate::workers::calls::Arguments;
 
 /// A producer that cannot begin has had a fatal error, so the second attempt is a new producer's.

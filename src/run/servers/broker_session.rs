@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use super::{BootResult, Lease, Server, ServerPool};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::restart::ShutdownMode;
 use crate::names::ServerKind;
 use crate::plan::{LeaseKind, ServerKey, Unit};
-use crate::spec::FaultSpec;
-use crate::spec::restart::ShutdownMode;
 
 const LONG_SESSION: (&str, &str) = ("broker.session.timeout.ms", "20000");
 /// Kafka's default. A heartbeat or registration that takes longer than the interval times out.

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use super::{check_injection, finish};
+use crate::checks::spec::{EventRef, FailpointTrigger, FaultSpec};
 use crate::evidence::event::FailpointHit;
 use crate::faults::target::Processes;
 use crate::names::event_id::event_id;
 use crate::run::context::UnitContext;
 use crate::run::progress::BarrierArrival;
-use crate::spec::{EventRef, FailpointTrigger, FaultSpec};
 
 /// What happens to a paused handler.
 enum Decision {

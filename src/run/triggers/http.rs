@@ -9,7 +9,8 @@ use async_trait::async_trait;
 use tokio::net::TcpListener;
 
 use super::{chaos, interaction};
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
+use crate::checks::spec::FaultSpec;
 use crate::effects::EffectSource;
 use crate::effects::http::{self, Call, Endpoint, Exchange};
 use crate::env::EnvError;
@@ -23,7 +24,6 @@ use crate::run::context::{UnitContext, abort};
 use crate::run::subjects::service::compose::clients::{self, container_address};
 use crate::run::subjects::service::requests;
 use crate::run::{event_trace, request_trace};
-use crate::spec::FaultSpec;
 use crate::suite::definition::endpoint::{EndpointSpec, url_placeholder};
 
 /// The running endpoints of a unit.

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::spec::chaos::schedule::SplitMix64;
+use crate::checks::spec::chaos::schedule::SplitMix64;
 use crate::suite::definition::workload::PublishAttribute;
 
 /// Beyond the usual `varchar` columns, and the size of an index entry in PostgreSQL.

@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 
 use super::{event_id, event_topics, generate, is_large, topic_of};
+use crate::checks::spec::interaction::TopicOrder;
 use crate::plan::Unit;
-use crate::spec::interaction::TopicOrder;
 use crate::suite::definition::workload::PublishAttribute;
 use crate::workers::protocol::WorkItem;
 

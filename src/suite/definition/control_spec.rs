@@ -7,12 +7,12 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::checks::CheckSpec;
+use crate::checks::spec::EventRef;
+use crate::checks::spec::cut::NetworkFault;
+use crate::checks::spec::duration::DurationSpec;
+use crate::checks::spec::frame::{FrameAction, FrameSpec};
+use crate::checks::spec::stall::StallEnd;
 use crate::names::{BrokerKind, EventSet, Failpoint, ServerKind};
-use crate::spec::EventRef;
-use crate::spec::cut::NetworkFault;
-use crate::spec::duration::DurationSpec;
-use crate::spec::frame::{FrameAction, FrameSpec};
-use crate::spec::stall::StallEnd;
 use crate::suite::definition::handler::HandlerRule;
 use crate::suite::definition::model::{
     DeadLetterMode, DeadLetterTopology, OnDeadLetterFailure, SubscriptionType,

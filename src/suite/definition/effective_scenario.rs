@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use crate::checks::CheckSpec;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::withhold::WithheldResource;
 use crate::names::{BrokerKind, Role};
-use crate::spec::FaultSpec;
-use crate::spec::withhold::WithheldResource;
 use crate::suite::definition::control_spec::{ControlOverrides, FaultOverrides, WorkerOverrides};
 use crate::suite::definition::model::{ResourcePresence, Scenario, Topology, WorkerSpec};
 

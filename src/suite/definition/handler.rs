@@ -4,8 +4,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::checks::spec::duration::DurationSpec;
 use crate::names::{BrokerKind, EventSet};
-use crate::spec::duration::DurationSpec;
 use crate::suite::definition::model::Workload;
 
 /// The most events in a workload. Validation reports a larger one, so other code ignores the rest.
@@ -259,7 +259,7 @@ mod tests {
     fn relative_durations_become_absolute_if_the_ack_timeout_is_known() {
         let half = DurationSpec::Of {
             thousandths: 500,
-            value: crate::spec::duration::ConfiguredTimeout::AckTimeout,
+            value: crate::checks::spec::duration::ConfiguredTimeout::AckTimeout,
         };
         assert_eq!(
             HandlerAction::Slow(half).with_absolute_duration(Some(3000)),

@@ -11,8 +11,8 @@ use super::releases;
 pub(crate) use super::releases::ClientReleases;
 use super::variant::version_placeholder;
 use super::vary::{self, VarySpec};
+use crate::checks::spec::version::Version;
 use crate::names::{BrokerKind, Role};
-use crate::spec::version::Version;
 use crate::suite::definition::options::ClientOptions;
 use crate::suite::definition::pins::version_problem;
 use crate::suite::definition::vocabulary::{

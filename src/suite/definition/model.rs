@@ -8,9 +8,9 @@ use serde::Deserialize;
 use serde_saphyr::Spanned;
 
 use crate::checks::CheckSpec;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::swap::UpgradeSide;
 use crate::names::{BrokerKind, Level, Role, TopicRole};
-use crate::spec::FaultSpec;
-use crate::spec::swap::UpgradeSide;
 use crate::suite::definition::control_spec::ControlSpec;
 use crate::suite::definition::deviations::{ScenarioDeviationSpec, VersionSpecificChecks};
 use crate::suite::definition::handler::{EventSelector, HandlerAction, HandlerRule};

@@ -10,9 +10,9 @@ use serde_saphyr::Spanned;
 
 pub(crate) use super::server_image::ServerImage;
 use super::server_pin;
+use crate::checks::spec::swap::ServerUpgradePath;
+use crate::checks::spec::version::Version;
 use crate::names::{Level, ServerKind};
-use crate::spec::swap::ServerUpgradePath;
-use crate::spec::version::Version;
 use crate::suite::definition::vocabulary::is_safe_name;
 use crate::suite::loading::problem::Problem;
 use crate::suite::loading::source::SourceFile;

@@ -14,8 +14,8 @@ use super::deployment::Deployment;
 use super::endpoint::EndpointSpec;
 use super::id_location::IdLocation;
 use super::pipeline::Subscription;
+use crate::names::user_file::{self, FileKind};
 use crate::suite::reference::schema::Scalar;
-use crate::user_file::{self, FileKind};
 
 /// An unmodified (black-box) consumer, producer, redriver or outbox relay. It does not use the
 /// worker protocol; the runner observes it externally.

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::checks::spec::script::{Action, Script};
 use crate::names::Role;
-use crate::spec::script::{Action, Script};
 
 pub(in crate::suite) const MAX_EVENTS: u32 = 10_000;
 pub(in crate::suite) const MAX_STEPS: usize = 500;

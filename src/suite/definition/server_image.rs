@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::checks::spec::version::Version;
 use crate::names::ServerKind;
 use crate::names::syntax::is_image_reference;
-use crate::spec::version::Version;
 use crate::suite::definition::pins::is_pin;
 use crate::suite::loading::problem::Problem;
 use crate::suite::validation::location::Location;

@@ -8,8 +8,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 pub(crate) use self::order::Order;
+use crate::checks::spec::script::Action;
 use crate::names::{BrokerKind, Role};
-use crate::spec::script::Action;
 use crate::suite::definition::manifest::ClientManifest;
 use crate::suite::definition::vocabulary::{CAPABILITIES, capability_applies_to};
 use crate::suite::loading::problem::{MAX_PROBLEMS, Problem, ProblemDetails, suggest};

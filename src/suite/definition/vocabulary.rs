@@ -2,10 +2,10 @@
 //! capabilities and contract clauses. Workers, checks and the contract define their meaning.
 
 use crate::checks::CheckSpec;
+use crate::checks::spec::script;
 use crate::names::syntax::MAX_NAME_LENGTH;
 pub(crate) use crate::names::syntax::{is_image_reference, is_safe_name};
 use crate::names::{BrokerKind, EventSet, Role};
-use crate::spec::script;
 use crate::suite::definition::model::SubscriptionType;
 
 /// The consumer pattern that uses no database, and so is not given one.

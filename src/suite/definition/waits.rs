@@ -3,14 +3,14 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::duration::DurationSpec;
+use crate::checks::spec::freeze::FreezeSpec;
+use crate::checks::spec::kill::{AfterKill, KillSpec};
+use crate::checks::spec::restart::RestartSpec;
+use crate::checks::spec::script::Script;
+use crate::checks::spec::stall::{StallEnd, StallSpec};
 use crate::names::{BrokerKind, Role};
-use crate::spec::FaultSpec;
-use crate::spec::duration::DurationSpec;
-use crate::spec::freeze::FreezeSpec;
-use crate::spec::kill::{AfterKill, KillSpec};
-use crate::spec::restart::RestartSpec;
-use crate::spec::script::Script;
-use crate::spec::stall::{StallEnd, StallSpec};
 use crate::suite::definition::effective_scenario::EffectiveScenario;
 use crate::suite::definition::handler::{HandlerAction, HandlerRule, first_rule_per_event};
 use crate::suite::definition::model::{Phase, PhaseEndCondition, Topology, WorkerSpec, Workload};

@@ -4,7 +4,7 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::spec::script::Script;
+use crate::checks::spec::script::Script;
 use crate::suite::definition::handler::EventSelector;
 
 /// The events to publish.

@@ -11,6 +11,7 @@ use super::discover::{self, FoundPath, Search, canonical_path, nearest_pins};
 use super::documents::{self, MAX_PADDING};
 use super::option_values::respell_options;
 use super::service_file;
+use crate::names::user_file::{self, FileKind, ReadProblem};
 use crate::suite::definition::model::SuiteFile;
 use crate::suite::loading::expand::{
     self, ExpandedSuite, FileLocation, IncludeCache, MappedText, RawDocument,
@@ -20,7 +21,6 @@ use crate::suite::loading::problem::{Problem, ProblemDetails, suggest};
 use crate::suite::loading::source::{SourceFile, YamlPath};
 use crate::suite::validation::rule::Rule;
 use crate::suite::{FragmentsText, LoadedFiles, ParsedFile};
-use crate::user_file::{self, FileKind, ReadProblem};
 
 pub(super) const KINDS: &[&str] =
     &["suite", "fragments", "pins", "profile", "deviations", "worker"];

@@ -1,6 +1,6 @@
 //! Converts common spellings of keywords, booleans, numbers and durations to their canonical form.
 
-use crate::spec::duration::DurationSpec;
+use crate::checks::spec::duration::DurationSpec;
 
 pub(crate) fn boolean(text: &str) -> Option<String> {
     match text.to_ascii_lowercase().as_str() {

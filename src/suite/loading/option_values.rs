@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use super::notation;
+use crate::checks::spec::script::Script;
 use crate::names::{BrokerKind, Role};
-use crate::spec::script::Script;
 use crate::suite::LoadedFiles;
 use crate::suite::definition::client_libraries::ClientLibraries;
 use crate::suite::definition::options;

@@ -10,9 +10,9 @@ use serde_saphyr::{Error, Location, Options};
 
 use super::lookalikes;
 use super::recovery::Recovery;
-use crate::erased::Erased;
+use crate::checks::spec::duration::DurationSpec;
 use crate::evidence::secrets::SourceLine;
-use crate::spec::duration::DurationSpec;
+use crate::names::erased::Erased;
 use crate::suite::loading::expand::MappedText;
 use crate::suite::loading::problem::{Problem, ProblemDetails, closest_match, suggest};
 use crate::suite::loading::source::{Enclosing, IncompleteMapping, SourceFile, YamlPath, span};

@@ -278,6 +278,6 @@ mod tests {
         assert_eq!(names(CAPABILITIES), names(vocabulary::CAPABILITIES));
         let patterns: Vec<&str> = vocabulary::patterns().map(|(name, _)| name).collect();
         assert_eq!(names(PATTERNS), patterns);
-        assert_eq!(names(PROMISES), crate::checks::promises::NAMES);
+        assert_eq!(names(PROMISES), crate::checks::script::NAMES);
     }
 }

@@ -8,9 +8,9 @@ use std::marker::PhantomData;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 
+pub(crate) use crate::checks::spec::scalar::Scalar;
 use crate::checks::{AlwaysOn, CheckSpec};
 use crate::names::ID_PATTERN;
-pub(crate) use crate::spec::scalar::Scalar;
 use crate::suite::definition::deviations::DeviationsFile;
 use crate::suite::definition::manifest::WorkerManifest;
 use crate::suite::definition::model::SuiteFile;

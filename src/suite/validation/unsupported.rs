@@ -2,9 +2,9 @@
 //! What a client library lacks does not belong here: its manifest lists that, with a source.
 
 use crate::checks::CheckSpec;
-use crate::checks::order::OrderBy;
+use crate::checks::events::order::OrderBy;
+use crate::checks::spec::{FaultSpec, skew};
 use crate::names::Role;
-use crate::spec::{FaultSpec, skew};
 use crate::suite::definition::manifest::MissingCapability;
 use crate::suite::definition::model::Scenario;
 

@@ -7,7 +7,7 @@ use super::cause::{CauseKind, LikelyCause};
 use super::step::{Step, count_effects};
 use super::symptom::Symptom;
 use super::trace::{Trace, is_newer};
-use crate::checks::state::changes::{RowChange, TableChanges};
+use crate::checks::service::changes::{RowChange, TableChanges};
 use crate::evidence::event::table::TableKind;
 use crate::names::interaction::Operation;
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::checks::state::changes::{RowChange, TableChanges};
+use crate::checks::service::changes::{RowChange, TableChanges};
 use crate::evidence::event::table::TableKind;
 
 /// An extra row or a higher sum is also how a real duplicate looks, so only names can tell them

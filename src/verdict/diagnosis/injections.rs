@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::step::{Status, Step};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::chaos::{ChaosSpec, StepFrame, StepKind};
+use crate::checks::spec::cut::{NetworkFault, ServerRole};
+use crate::checks::spec::frame::FrameAction;
+use crate::checks::spec::http::HttpAction;
+use crate::checks::spec::withhold::WithheldResource;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage};
 use crate::names::interaction::{Dependency, Operation};
 use crate::names::{ACK, SQL, STATEMENT, kind_matches};
-use crate::spec::FaultSpec;
-use crate::spec::chaos::{ChaosSpec, StepFrame, StepKind};
-use crate::spec::cut::{NetworkFault, ServerRole};
-use crate::spec::frame::FrameAction;
-use crate::spec::http::HttpAction;
-use crate::spec::withhold::WithheldResource;
 
 #[derive(Default)]
 pub(super) struct Injections {

@@ -7,10 +7,10 @@ use super::queue::{abandoned_claim, dequeue, queued_work};
 use super::share_groups;
 use super::step::{Change, ChangeKind, Status, Step, count_effects};
 use super::trace::is_newer;
+use crate::checks::spec::withhold::WithheldResource;
 use crate::evidence::event::table::TableKind;
 use crate::evidence::event::{Exit, Process};
 use crate::names::interaction::Operation::{Acknowledge, Commit, Deliver, Publish, Write};
-use crate::spec::withhold::WithheldResource;
 
 pub(super) fn cause(case: &Case<'_>) -> Option<LikelyCause> {
     if is_undone(case) {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::step::Step;
 use super::trace::Trace;
-use crate::checks::state::footprints;
+use crate::checks::service::footprints;
 use crate::evidence::event::Process;
 use crate::names::interaction::Operation;
 

@@ -6,7 +6,7 @@ use super::cause::LikelyCause;
 use super::loss;
 use super::step::{ChangeKind, Step};
 use super::trace::Trace;
-use crate::checks::state::footprints;
+use crate::checks::service::footprints;
 use crate::names::interaction::Operation;
 
 /// The other event during which the serial run made the missing write.

@@ -6,9 +6,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::hints::ignore_selectors;
-use crate::checks::drained::is_past_end;
-use crate::checks::state::changes::{RowChange, TableChanges, direction_of_sums};
-use crate::checks::state::expectations;
+use crate::checks::events::drained::is_past_end;
+use crate::checks::service::changes::{RowChange, TableChanges, direction_of_sums};
+use crate::checks::service::expectations;
 use crate::checks::{AlwaysOn, FindingResult};
 use crate::evidence::event::table::TableKind;
 use crate::verdict::{CellReport, EventAnomalies};

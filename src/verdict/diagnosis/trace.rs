@@ -8,16 +8,18 @@ use super::injections::Injections;
 use super::ownership::{Neighbours, Pattern};
 use super::step::{Change, ChangeKind, ErrorKind, ServerError, Status, Step};
 use crate::checks::queries::source_positions;
-use crate::checks::state::failed_requests::{may_follow_message, request_in_flight, sent_requests};
-use crate::checks::state::{check_ins, footprints};
+use crate::checks::service::failed_requests::{
+    may_follow_message, request_in_flight, sent_requests,
+};
+use crate::checks::service::{check_ins, footprints};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::withhold::WithheldResource;
 use crate::evidence::History;
 use crate::evidence::event::http::HttpCall;
 use crate::evidence::event::trace::{TracedAction, describe_error_code};
 use crate::evidence::event::{CommittedWrite, Event, Exit, PlannedEvent, Process, Record};
 use crate::names::LogCoordinates;
 use crate::names::interaction::Operation;
-use crate::spec::FaultSpec;
-use crate::spec::withhold::WithheldResource;
 
 /// What the services of one unit did.
 #[derive(Clone)]

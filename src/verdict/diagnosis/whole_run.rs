@@ -3,7 +3,7 @@
 use super::cause::{CauseKind, LikelyCause};
 use super::step::Step;
 use super::trace::{Trace, sql_changes};
-use crate::checks::state::changes::TableChanges;
+use crate::checks::service::changes::TableChanges;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::TableKind;

@@ -5,7 +5,7 @@ use super::cause::{CauseKind, LikelyCause};
 use super::repetition;
 use super::step::Step;
 use super::trace::is_newer;
-use crate::checks::state::changes::RowChange;
+use crate::checks::service::changes::RowChange;
 use crate::evidence::event::table::TableKind;
 use crate::names::interaction::Operation;
 

@@ -5,8 +5,8 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use super::{Activity, Backlog, BacklogEntry, WorkState};
-use crate::completion::limits::CRASH_LOOP_EXITS;
-use crate::completion::rules::stall::proof_time;
+use crate::checks::completion::limits::CRASH_LOOP_EXITS;
+use crate::checks::completion::rules::stall::proof_time;
 use crate::evidence::History;
 use crate::evidence::event::names::Consumed;
 

@@ -2,9 +2,9 @@
 
 use super::Unconfirmed::Failed;
 use super::{Receipt, Stages, Unconfirmed};
+use crate::checks::spec::admin::AdminSpec;
 use crate::evidence::event::FaultStage;
 use crate::names::serialized_name;
-use crate::spec::admin::AdminSpec;
 
 pub(super) fn confirm(spec: &AdminSpec, stages: &Stages<'_>) -> Receipt {
     let action = serialized_name(&spec.action);

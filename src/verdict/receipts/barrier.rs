@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use super::trigger::{self, FiredTrigger};
 use super::{Receipt, Stages, Unconfirmed};
 use crate::checks::format_count;
+use crate::checks::spec::barrier::BarrierSpec;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::names::Failpoint;
-use crate::spec::barrier::BarrierSpec;
 
 pub(super) fn confirm(spec: &BarrierSpec, stages: &Stages<'_>, history: &History) -> Receipt {
     let workers: Vec<&str> = spec.workers().into_iter().collect();

@@ -7,11 +7,11 @@ use super::Unconfirmed::{Failed, NoEffect};
 use super::{
     Receipt, Stages, admin, cluster, cut, frame, freeze, http, kill, restart, stall, terminate,
 };
+use crate::checks::spec::chaos::{ChaosSpec, Step, StepKind};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage};
 use crate::names::pulsar_node::NodeRole;
 use crate::names::serialized_name;
-use crate::spec::chaos::{ChaosSpec, Step, StepKind};
 use crate::verdict::FaultReport;
 
 /// One report for each step, in the order of the schedule.

@@ -2,8 +2,8 @@
 //! each went down and came back, and the other nodes noticed in between.
 
 use super::{Receipt, Stages, admin, restart};
+use crate::checks::spec::restart::Takedown;
 use crate::evidence::event::{ContainerState, FaultStage};
-use crate::spec::restart::Takedown;
 
 pub(super) fn has_lost_node(stages: &Stages<'_>) -> bool {
     lost_containers(stages).any(|container| container.pulsar_node().is_some())

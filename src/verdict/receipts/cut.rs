@@ -2,11 +2,11 @@
 
 use super::{Receipt, Stages, Unconfirmed, trigger};
 use crate::checks::format_count;
+use crate::checks::spec::chaos::Step;
+use crate::checks::spec::cut::{Bandwidth, CutSpec, CutTrigger, NetworkFault, ServerRole};
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
 use crate::names::serialized_name;
-use crate::spec::chaos::Step;
-use crate::spec::cut::{Bandwidth, CutSpec, CutTrigger, NetworkFault, ServerRole};
 
 pub(super) fn target(server: ServerRole) -> String {
     format!("proxy to the {}", serialized_name(&server))

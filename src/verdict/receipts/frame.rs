@@ -3,12 +3,12 @@
 use super::Unconfirmed::{Failed, NoEffect, NotTriggered};
 use super::kill::Kill;
 use super::{Receipt, Stages, Unconfirmed, outage, service_kill, stall, terminate};
+use crate::checks::spec::chaos::Step;
+use crate::checks::spec::frame::{FrameAction, FramePosition, FrameSelector, FrameSpec};
 use crate::checks::{format_count, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
 use crate::names::kind_matches;
-use crate::spec::chaos::Step;
-use crate::spec::frame::{FrameAction, FramePosition, FrameSelector, FrameSpec};
 
 /// Describes the frame that a fault waits for.
 pub(super) fn describe_trigger(spec: &FrameSpec) -> String {

@@ -3,9 +3,9 @@
 use super::Unconfirmed::NoEffect;
 use super::{Receipt, Stages, Unconfirmed, stall, trigger};
 use crate::checks::Scope;
+use crate::checks::spec::freeze::FreezeSpec;
 use crate::evidence::History;
 use crate::evidence::event::{FaultStage, Process};
-use crate::spec::freeze::FreezeSpec;
 
 pub(super) fn confirm(
     spec: &FreezeSpec,

@@ -2,10 +2,10 @@
 
 use super::Unconfirmed::NotTriggered;
 use super::{Receipt, Stages, admin, followed_by, frame, kill, outage, stall};
+use crate::checks::spec::duration::DurationSpec;
+use crate::checks::spec::http::{HttpAction, HttpFaultSpec};
 use crate::evidence::event::FaultStage;
 use crate::names::event_id::event_id;
-use crate::spec::duration::DurationSpec;
-use crate::spec::http::{HttpAction, HttpFaultSpec};
 
 pub(super) fn describe_trigger(spec: &HttpFaultSpec) -> String {
     let request = format!("request {} to {}", spec.nth.unwrap_or(1), spec.endpoint);

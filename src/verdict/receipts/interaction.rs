@@ -4,9 +4,9 @@ use super::Unconfirmed::{Failed, NotTriggered};
 use super::{
     Receipt, Stages, Unconfirmed, admin, followed_by, frame, kill, outage, stall, terminate,
 };
+use crate::checks::spec::interaction::{Action, InteractionFault};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage};
-use crate::spec::interaction::{Action, InteractionFault};
 use crate::wire::refusal;
 
 pub(super) fn describe_trigger(spec: &InteractionFault) -> String {

@@ -5,10 +5,10 @@ use super::Unconfirmed::NoEffect;
 use super::{Receipt, Stages, Unconfirmed, trigger};
 use crate::checks::format_count;
 use crate::checks::queries::role_of;
+use crate::checks::spec::kill::{KillSpec, SIGKILL};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Exit, FaultProbe, FaultStage, ProbeTiming, Process};
 use crate::names::{Failpoint, Role};
-use crate::spec::kill::{KillSpec, SIGKILL};
 
 /// The record of a process that a fault ended.
 pub(super) struct Kill<'a> {

@@ -36,10 +36,10 @@ mod withhold;
 use super::FaultReport;
 use crate::checks::Scope;
 use crate::checks::fault_windows::stages_of;
+use crate::checks::spec::{FaultSpec, skew};
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
 use crate::names::serialized_name;
-use crate::spec::{FaultSpec, skew};
 
 /// Why a fault is not confirmed.
 #[derive(Debug, thiserror::Error)]

@@ -3,9 +3,9 @@
 
 use super::kill::Kill;
 use super::{Receipt, Stages, admin, followed_by, frame, terminate};
+use crate::checks::spec::outage::{Interruption, OutageSpec};
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
-use crate::spec::outage::{Interruption, OutageSpec};
 
 pub(super) fn confirm(spec: &OutageSpec, stages: &Stages<'_>, history: &History) -> Receipt {
     let event = spec.at.which.event().and_then(|ordinal| history.event_id_at(ordinal));

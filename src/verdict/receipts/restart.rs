@@ -3,12 +3,12 @@
 
 use super::Unconfirmed::NoEffect;
 use super::{Receipt, Stages, Unconfirmed, cluster, frame, trigger};
+use crate::checks::spec::chaos::Step;
+use crate::checks::spec::restart::{RestartSpec, Takedown};
 use crate::checks::{Scope, format_count};
 use crate::evidence::History;
 use crate::evidence::event::{ContainerState, FaultStage};
 use crate::names::{ServerKind, serialized_name};
-use crate::spec::chaos::Step;
-use crate::spec::restart::{RestartSpec, Takedown};
 
 /// The exit code that the container engine reports for a process that SIGKILL ended.
 const KILLED_EXIT_CODE: i64 = 137;

@@ -2,9 +2,9 @@
 
 use super::{Receipt, Stages, admin, handover};
 use crate::checks::format_ids;
+use crate::checks::spec::rolling_restart::RollingRestartSpec;
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
-use crate::spec::rolling_restart::RollingRestartSpec;
 
 pub(super) fn confirm(
     spec: &RollingRestartSpec,

@@ -3,11 +3,11 @@
 //! frame that the proxy could not attribute to it.
 
 use super::{Receipt, Stages};
+use crate::checks::spec::frame::{FrameAction, FrameSelector, FrameSpec};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, ProbeTiming, Process, ReadKind};
 use crate::names::event_id::event_id;
 use crate::names::{ACK, STATEMENT, kind_matches};
-use crate::spec::frame::{FrameAction, FrameSelector, FrameSpec};
 
 /// Returns `None` if the fault is no such kill, or its frame implies no particular state.
 pub(super) fn confirm(spec: &FrameSpec, stages: &Stages<'_>, history: &History) -> Option<Receipt> {

@@ -4,9 +4,9 @@ use super::Unconfirmed::{Failed, NoEffect};
 use super::trigger::{self, FiredTrigger};
 use super::{Receipt, Stages};
 use crate::checks::Scope;
+use crate::checks::spec::stall::{StallEnd, StallSpec};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FailpointHit, FaultStage, Process};
-use crate::spec::stall::{StallEnd, StallSpec};
 
 /// The record that ends a hold of a handler, a process or a frame.
 pub(super) struct Hold<'a> {

@@ -4,15 +4,17 @@
 use std::ops::RangeInclusive;
 
 use super::{Receipt, Stages, Unconfirmed, frame, restart, trigger};
+use crate::checks::events::outages::{
+    ClientSuccess, OutageMetrics, client_successes, measure_outages_in,
+};
+use crate::checks::events::service_pause::ServicePause;
 use crate::checks::fault_windows::stages_of;
-use crate::checks::outages::{ClientSuccess, OutageMetrics, client_successes, measure_outages_in};
-use crate::checks::service_pause::ServicePause;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome};
 use crate::checks::{Scope, format_count};
 use crate::evidence::History;
 use crate::evidence::event::{ContainerState, FaultStage};
 use crate::names::ServerKind;
-use crate::spec::FaultSpec;
-use crate::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome};
 use crate::suite::definition::server_pin;
 
 pub(super) fn confirm(

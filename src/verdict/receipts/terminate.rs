@@ -3,9 +3,9 @@
 
 use super::Unconfirmed::NoEffect;
 use super::{Receipt, Stages, Unconfirmed, trigger};
+use crate::checks::spec::terminate::{GRACE, TerminateSpec, signal_name};
 use crate::evidence::History;
 use crate::evidence::event::{Exit, FaultStage, Process};
-use crate::spec::terminate::{GRACE, TerminateSpec, signal_name};
 
 pub(super) fn confirm(spec: &TerminateSpec, stages: &Stages<'_>, history: &History) -> Receipt {
     let fired = trigger::at_failpoint(&spec.when, stages, history)?;

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use super::Unconfirmed::NotTriggered;
 use super::{Receipt, Stages, Unconfirmed, frame, http};
+use crate::checks::spec::descriptor::{Descriptor, Trigger};
+use crate::checks::spec::{EventRef, FailpointTrigger};
 use crate::evidence::History;
 use crate::evidence::event::{CallResult, Event, FailpointHit, FaultStage, Process};
 use crate::names::{Failpoint, Operation};
-use crate::spec::descriptor::{Descriptor, Trigger};
-use crate::spec::{EventRef, FailpointTrigger};
 
 /// The record of a trigger that fired at a failpoint.
 #[derive(Debug, Clone, Copy)]

@@ -1,11 +1,11 @@
 //! Confirms that a withheld topic or subscription did not exist.
 
 use super::{Receipt, Stages};
-use crate::checks::state::recorded_tables;
+use crate::checks::service::recorded_tables;
+use crate::checks::spec::withhold::WithholdSpec;
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
 use crate::names::serialized_name;
-use crate::spec::withhold::WithholdSpec;
 
 pub(super) fn confirm(spec: &WithholdSpec, stages: &Stages<'_>, history: &History) -> Receipt {
     let piece = serialized_name(&spec.piece);

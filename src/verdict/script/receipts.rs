@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use super::script_records;
 use crate::checks::format_ids;
+use crate::checks::spec::script::{Action, Script, Step};
 use crate::evidence::History;
 use crate::evidence::event::script::{Invocation, ScriptRecord};
 use crate::names::serialized_name;
-use crate::spec::script::{Action, Script, Step};
 use crate::verdict::FaultReport;
 
 struct Injection<'a> {

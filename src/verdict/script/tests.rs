@@ -7,9 +7,9 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::checks::spec::script::CAPABILITY;
 use crate::names::event_id::event_id;
 use crate::plan::{Request, build};
-use crate::spec::script::CAPABILITY;
 use crate::suite::definition::manifest;
 use crate::suite::load;
 

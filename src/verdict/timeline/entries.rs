@@ -5,16 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::TimelineEntryKind::{Claim, End, Fault, Frame, Heal, Phase, Seen};
 use super::{MAX_EVENTS, TimelineEntry, TimelineEntryKind, describe_dispositions};
-use crate::checks::disposition::{EventAccounts, EventFate};
+use crate::checks::events::disposition::{EventAccounts, EventFate};
 use crate::checks::format_count;
+use crate::checks::spec::kill::SIGKILL;
+use crate::checks::spec::terminate::signal_name;
 use crate::evidence::History;
 use crate::evidence::event::{
     CallResult, Event, Exit, FailpointHit, FaultProbe, FaultStage, ObservedFrame, ProbeTiming,
     Process, SettleStep,
 };
 use crate::names::{CallOutcome, Failpoint, Operation, Role};
-use crate::spec::kill::SIGKILL;
-use crate::spec::terminate::signal_name;
 
 const BROKER: &str = "broker";
 const DATABASE: &str = "database";

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use super::{
     MAX_ENTRIES, Timeline, TimelineEntry, TimelineEntryKind, entry, keep_near_events, omit_middle,
 };
+use crate::checks::spec::script::Action;
 use crate::checks::{Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::script::{AssignmentChange, Delivery, Invocation, ScriptRecord};
 use crate::evidence::event::{Event, Record};
 use crate::names::{CallOutcome, serialized_name};
-use crate::spec::script::Action;
 
 const PARTICIPANTS: [&str; 3] = ["producer", "broker", "consumer"];
 const PRODUCER: usize = 0;

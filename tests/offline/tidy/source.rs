@@ -42,7 +42,7 @@ impl SourceFile {
         is_in_package && self.path.ends_with(".rs")
     }
 
-    /// The top-level module of a Rust file below `src`: `checks` for `src/checks/effects.rs`.
+    /// The top-level module of a Rust file below `src`: `checks` for `src/checks/events/effects.rs`.
     pub fn module(&self) -> Option<&str> {
         if !self.path.ends_with(".rs") {
             return None;

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use super::mismatch::{MAX_DEPTH, Mismatch};
+use crate::names::user_file::ReadProblem;
 use crate::suite::loading::parse::DocumentError;
-use crate::user_file::ReadProblem;
 
 const FOLDER_ADVICE: &str = "pass its folder as a further message schema";
 const BUILD_ADVICE: &str = "pass a descriptor set, from `buf build -o set.binpb` or \

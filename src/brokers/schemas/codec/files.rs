@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::error::LoadError;
-use crate::user_file::{self, FileKind};
+use crate::names::user_file::{self, FileKind};
 
 #[derive(Debug)]
 pub(crate) struct SchemaFile {

@@ -45,7 +45,7 @@ pub(super) struct VaryOptions {
 }
 
 impl ChaosArguments {
-    pub(in crate::cli) fn is_vary(&self) -> bool {
+    pub(crate) fn is_vary(&self) -> bool {
         self.vary.vary
     }
 

@@ -10,8 +10,8 @@ use crate::containers::compose::mounts::file_mounts;
 use crate::containers::compose::project::{Project, Service, Volume};
 use crate::env::round::PerRound;
 use crate::evidence::secrets::register_dump;
+use crate::names::user_file::{self, FileKind};
 use crate::process::container::upload::{Content, Entry};
-use crate::user_file::{self, FileKind};
 
 const INIT_FOLDER: &str = "/docker-entrypoint-initdb.d";
 /// The values in this much of a script already fill the search.

@@ -8,8 +8,8 @@ use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
 use crate::drivers::draft::repository::{Repository, read};
+use crate::names::user_file::real_path;
 use crate::suite::loading::parse::parse_document;
-use crate::user_file::real_path;
 
 /// Ends a cycle of references.
 const MAX_HOPS: usize = 8;

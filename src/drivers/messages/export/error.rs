@@ -2,7 +2,7 @@
 
 use super::MAX_MESSAGES;
 use super::envelope::OWN_FIELDS;
-use crate::user_file::DecodeError;
+use crate::names::user_file::DecodeError;
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum ExportError {

@@ -15,7 +15,7 @@ mod tests;
 use serde_json::value::RawValue;
 
 use self::error::ExportError;
-use crate::user_file::decode;
+use crate::names::user_file::decode;
 
 pub(crate) const MAX_MESSAGES: usize = 500;
 

@@ -17,7 +17,7 @@ use self::rules::Rules;
 use self::usage::Usage;
 use super::description::Service;
 use super::error::PlanError;
-use crate::checks::state::error_topics::purpose_of;
+use crate::checks::service::error_topics::purpose_of;
 use crate::drivers::pipeline::options::ProgressOutput;
 use crate::drivers::pipeline::stages::FinishedStages;
 use crate::drivers::stderr;

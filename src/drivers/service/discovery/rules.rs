@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use super::names::{Names, is_fixed};
 use super::usage::Usage;
-use crate::checks::state::error_topics::{Purpose, purpose_of};
+use crate::checks::service::error_topics::{Purpose, purpose_of};
 use crate::evidence::event::names::WrittenTopic;
 
 /// Each topic that gets the message in vain costs a fault-free run.

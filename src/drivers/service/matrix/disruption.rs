@@ -1,11 +1,11 @@
 //! The two axes of the matrix that are the same for every service.
 //!
 //! To add a disruption, describe it here, list it in `ALL`, and say in `equivalence` where it runs
-//! by default. A new action also needs `spec::interaction` and `faults::interaction`.
+//! by default. A new action also needs `checks::spec::interaction` and `faults::interaction`.
 
+use crate::checks::spec::interaction::{Action, InteractionFault, RequestError};
+use crate::checks::spec::outage::Interruption;
 use crate::names::interaction::{Dependency, Interaction};
-use crate::spec::interaction::{Action, InteractionFault, RequestError};
-use crate::spec::outage::Interruption;
 use crate::wire::SqlError;
 
 /// An action of the `interaction` fault, with its error and its interruption.

@@ -9,13 +9,13 @@ use super::Disruption::{
 use super::Position::{Backlog, NewGroup, WithSuccessors};
 use super::flow::{has_same_server, is_database_commit, is_statement};
 use super::{Combination, Matrix, Status};
+use crate::checks::spec::outage::Interruption;
 use crate::drivers::generated::scenario::PRODUCER;
 use crate::drivers::service::description::REDRIVER;
 use crate::drivers::service::pipeline::Intake;
 use crate::names::interaction::Dependency::{Broker, Database, Http, Tcp};
 use crate::names::interaction::Interaction;
 use crate::names::interaction::Operation::{Acknowledge, Call, Deliver, Publish, Read, Write};
-use crate::spec::outage::Interruption;
 
 impl Matrix<'_> {
     /// `None`, or the combination itself, if nothing stands for it.

@@ -3,11 +3,11 @@
 
 use super::names::name_of;
 use super::{Disruption, Position};
+use crate::checks::spec::outage::Interruption;
 use crate::drivers::service::scenarios::interrupted::{EVICTED, KILLED_AGAIN, RETRY_OVERTAKEN};
 use crate::drivers::service::scenarios::overlaps::{OVERLAP_PREFIX, PAIRING_SUFFIXES};
 use crate::drivers::service::scenarios::traffic::{self, CRASH_SUFFIX, MIXES, TRAFFIC_PREFIX};
 use crate::names::interaction::{Dependency, Operation, tcp};
-use crate::spec::outage::Interruption;
 
 /// Labelled sentences.
 type Explanation = Vec<(&'static str, String)>;

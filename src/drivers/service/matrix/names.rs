@@ -5,12 +5,12 @@
 use std::collections::BTreeSet;
 
 use super::{Combination, Disruption, Matrix, Position, Setting};
+use crate::checks::spec::interaction::InteractionFault;
 use crate::drivers::service::description::Service;
 use crate::drivers::service::scenarios::FILTERED_KILLED;
 use crate::drivers::service::scenarios::interrupted::{EVICTED, KILLED_AGAIN, RETRY_OVERTAKEN};
 use crate::drivers::service::scenarios::overlaps::OVERLAP_PREFIX;
 use crate::names::interaction::{Dependency, Interaction, Operation};
-use crate::spec::interaction::InteractionFault;
 use crate::wire::postgres::fallback::READ_COMMANDS;
 
 pub(in crate::drivers::service) const POISON_PREFIX: &str = "dlq-";

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
+use crate::checks::spec::chaos::schedule::SplitMix64;
+use crate::checks::spec::interaction::Action;
 use crate::drivers::service::coverage::Coverage;
 use crate::drivers::service::samples::Samples;
 use crate::drivers::service::scenarios::{Candidate, Scenarios};
@@ -13,8 +15,6 @@ use crate::names::interaction::Dependency::{self, Broker, Database, Http, Tcp};
 use crate::names::interaction::Interaction;
 use crate::names::interaction::Operation::{self, Acknowledge, Commit, Deliver, Read, Write};
 use crate::plan::shard::Shard;
-use crate::spec::chaos::schedule::SplitMix64;
-use crate::spec::interaction::Action;
 use crate::suite::definition::program::ServiceSpec;
 
 pub(in crate::drivers::service) fn service(has_roles: bool) -> Service {

@@ -1,10 +1,10 @@
 //! The parts from which the scenarios of `try` are built: workloads, producers and phases.
 
 use super::Scenarios;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::withhold::{WithheldResource, WithholdSpec};
 use crate::drivers::generated::scenario::{FLOW, KEYS, Limits, PRODUCER, Scenario, phase};
 use crate::names::{EventSet, Level};
-use crate::spec::FaultSpec;
-use crate::spec::withhold::{WithheldResource, WithholdSpec};
 use crate::suite::definition::control_spec::Defect;
 use crate::suite::definition::model::{PhaseEndCondition, WorkerSpec, WorkloadSubset};
 use crate::suite::definition::program::ServiceSpec;

@@ -3,7 +3,12 @@
 
 use super::builders::{FAULT_ID, withhold};
 use super::{Candidate, Scenarios};
-use crate::checks::state::risks::Risk;
+use crate::checks::service::risks::Risk;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::duration::DurationSpec;
+use crate::checks::spec::interaction::InteractionFault;
+use crate::checks::spec::outage::Interruption;
+use crate::checks::spec::withhold::WithheldResource;
 use crate::drivers::generated::scenario::{KEYS, Scenario};
 use crate::drivers::service::code_paths::CodePath;
 use crate::drivers::service::matrix::{
@@ -12,11 +17,6 @@ use crate::drivers::service::matrix::{
 use crate::drivers::service::pipeline::Intake;
 use crate::names::BrokerKind;
 use crate::names::interaction::{Dependency, Operation};
-use crate::spec::FaultSpec;
-use crate::spec::duration::DurationSpec;
-use crate::spec::interaction::InteractionFault;
-use crate::spec::outage::Interruption;
-use crate::spec::withhold::WithheldResource;
 
 /// One event arrives during the fault, and one after it.
 const LATER_EVENTS: u32 = 2;

@@ -2,12 +2,12 @@
 
 use super::builders::FAULT_ID;
 use super::{Candidate, Planned, Scenarios, require};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::admin::{AdminAction, AdminSpec};
+use crate::checks::spec::republish::RepublishSpec;
 use crate::drivers::generated::scenario::{FLOW, PRODUCER, Scenario, phase};
 use crate::drivers::service::matrix::names;
 use crate::names::TopicRole;
-use crate::spec::FaultSpec;
-use crate::spec::admin::{AdminAction, AdminSpec};
-use crate::spec::republish::RepublishSpec;
 use crate::suite::definition::model::{PhaseEndCondition, RepeatPayload, RepeatPublish};
 
 impl Scenarios<'_> {

@@ -3,7 +3,10 @@
 
 use super::builders::FAULT_ID;
 use super::{Candidate, RECOVERY_FAULT_ID, Scenarios};
-use crate::completion::limits::{EVICTION_HOLD, NEXT_ACK};
+use crate::checks::completion::limits::{EVICTION_HOLD, NEXT_ACK};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::duration::DurationSpec;
+use crate::checks::spec::interaction::{Action, InteractionFault};
 use crate::drivers::generated::scenario::Scenario;
 use crate::drivers::service::behaviour::loads_data;
 use crate::drivers::service::matrix::{Setting, is_effect};
@@ -13,9 +16,6 @@ use crate::evidence::event::Event;
 use crate::evidence::event::interaction::ObservedInteraction;
 use crate::names::event_id::event_id;
 use crate::names::interaction::{Interaction, Operation};
-use crate::spec::FaultSpec;
-use crate::spec::duration::DurationSpec;
-use crate::spec::interaction::{Action, InteractionFault};
 
 pub(in crate::drivers::service) const RETRY_OVERTAKEN: &str = "recovery-retry-overtaken";
 pub(in crate::drivers::service) const EVICTED: &str = "start-up-evicted";

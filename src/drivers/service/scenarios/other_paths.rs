@@ -2,12 +2,12 @@
 //! the fault-free runs and the negative control of the others.
 
 use super::{Candidate, Scenarios};
+use crate::checks::spec::interaction::TopicOrder;
 use crate::drivers::service::code_paths::CodePath;
 use crate::drivers::service::matrix::{
     Combination, Disruption, Matrix, Position, Setting, is_effect,
 };
 use crate::names::interaction::{Dependency, Interaction, Operation};
-use crate::spec::interaction::TopicOrder;
 
 /// Separates the id of a repeated scenario from the number of its path. The usual path is 1.
 pub(super) const PATH_INFIX: &str = "-path-";

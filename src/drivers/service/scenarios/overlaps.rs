@@ -1,8 +1,8 @@
 //! Scenarios in which two instances handle events that share data at the same time.
 
 use super::{Planned, Scenarios, require};
-use crate::checks::state::races::Schedule;
-use crate::completion::limits::{DEFAULT_HOLDS, MAX_HOLDS};
+use crate::checks::completion::limits::{DEFAULT_HOLDS, MAX_HOLDS};
+use crate::checks::service::races::Schedule;
 use crate::drivers::generated::scenario::Scenario;
 use crate::drivers::service::matrix::{Obstacle, has_independent_keys};
 use crate::drivers::service::selection::{Choice, Entry};

@@ -2,12 +2,12 @@
 
 use super::builders::{FAULT_ID, withhold};
 use super::{Planned, Scenarios, require};
+use crate::checks::spec::withhold::WithheldResource;
 use crate::drivers::generated::scenario::{
     FLOW, PRODUCER, Scenario, failing_consumer, phase, worker,
 };
 use crate::drivers::service::description::REDRIVER;
 use crate::names::Role;
-use crate::spec::withhold::WithheldResource;
 use crate::suite::definition::handler::{EventSelector, HandlerAction};
 use crate::suite::definition::model::{PhaseEndCondition, ResourcePresence, WorkerSpec};
 

@@ -4,17 +4,17 @@
 use super::builders::FAULT_ID;
 use super::{Candidate, Planned, Scenarios, require};
 use crate::checks::CheckSpec;
-use crate::checks::takes_over::TakesOverSpec;
-use crate::completion::limits::WITNESS_EVENTS;
+use crate::checks::completion::limits::WITNESS_EVENTS;
+use crate::checks::events::takes_over::TakesOverSpec;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::cut::ServerRole;
+use crate::checks::spec::duration::DurationSpec;
+use crate::checks::spec::frame::FrameTrigger;
+use crate::checks::spec::restart::{RestartSpec, RestartTarget, ShutdownMode, Takedown};
+use crate::checks::spec::swap::{SwapSpec, UpgradeSide};
 use crate::drivers::generated::scenario::{FLOW, Scenario};
 use crate::names::interaction::{Dependency, Operation};
 use crate::names::{BrokerKind, ServerKind};
-use crate::spec::FaultSpec;
-use crate::spec::cut::ServerRole;
-use crate::spec::duration::DurationSpec;
-use crate::spec::frame::FrameTrigger;
-use crate::spec::restart::{RestartSpec, RestartTarget, ShutdownMode, Takedown};
-use crate::spec::swap::{SwapSpec, UpgradeSide};
 
 /// Longer than the session of a killed Kafka broker, so that another one takes its place.
 const FAILOVER: DurationSpec = DurationSpec::Ms(5000);

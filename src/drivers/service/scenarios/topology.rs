@@ -5,18 +5,18 @@ use std::collections::BTreeMap;
 
 use super::builders::FAULT_ID;
 use super::{Planned, Scenarios, require};
-use crate::checks::state::risks::Risk;
+use crate::checks::service::risks::Risk;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::admin::{AdminAction, AdminSpec};
+use crate::checks::spec::duration::DurationSpec;
+use crate::checks::spec::frame::{FrameSelector, FrameTrigger};
+use crate::checks::spec::handover::HandoverSpec;
+use crate::checks::spec::restart::{RestartSpec, RestartTarget, Takedown};
+use crate::checks::spec::rolling_restart::RollingRestartSpec;
 use crate::drivers::generated::scenario::{FLOW, KEYS, PRODUCER, Scenario, phase};
 use crate::drivers::service::matrix::can_partition;
 use crate::names::interaction::{Dependency, Operation};
 use crate::names::{ACK, BrokerKind, TopicRole};
-use crate::spec::FaultSpec;
-use crate::spec::admin::{AdminAction, AdminSpec};
-use crate::spec::duration::DurationSpec;
-use crate::spec::frame::{FrameSelector, FrameTrigger};
-use crate::spec::handover::HandoverSpec;
-use crate::spec::restart::{RestartSpec, RestartTarget, Takedown};
-use crate::spec::rolling_restart::RollingRestartSpec;
 use crate::suite::definition::model::PhaseEndCondition;
 
 /// Longer than the 3 s for which a killed broker's session lasts. A transaction that is aborted

@@ -2,6 +2,7 @@
 //! a rehearsal of the deployment.
 
 use super::{Candidate, Scenarios};
+use crate::checks::spec::FaultSpec;
 use crate::drivers::generated::scenario::Scenario;
 use crate::drivers::service::matrix::can_partition;
 use crate::names::BrokerKind;
@@ -9,7 +10,6 @@ use crate::reports::service::comparison::{
     KILLED_ROLLBACK, KILLED_UPGRADE, ROLLING_ROLLBACK, ROLLING_UPGRADE, SAME_PARTITIONS,
     SAME_RESULTS,
 };
-use crate::spec::FaultSpec;
 use crate::suite::definition::deployment::Direction;
 
 const ROLLING_RESTARTS: [(&str, Direction, &str); 2] = [

@@ -1,7 +1,7 @@
 //! Compares simulated versions, each of which fails a seed with a given chance.
 
 use super::*;
-use crate::checks::promises::Anomaly;
+use crate::checks::script::Anomaly;
 use crate::drivers::vary::random::Random;
 
 /// The percentage of a seed's runs that have the symptom.

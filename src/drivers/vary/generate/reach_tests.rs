@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use super::tests::{kafka_space, pulsar_space};
 use super::{Case, Owner, Space, case};
+use crate::checks::spec::interaction::Action as Handling;
+use crate::checks::spec::script::{Action, Step};
 use crate::drivers::vary::seeds::BLOCK_SIZE;
 use crate::drivers::vary::traits::{self, Trait};
-use crate::spec::interaction::Action as Handling;
-use crate::spec::script::{Action, Step};
 use crate::suite::definition::model::SubscriptionType;
 
 fn sample(space: &Space) -> Vec<Case> {

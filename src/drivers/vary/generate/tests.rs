@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::*;
+use crate::checks::spec::script::{Action, CAPABILITY, Script, Step};
 use crate::drivers::generated;
 use crate::drivers::planning::{self, worker_dirs};
 use crate::drivers::vary::case::suite as suite_of;
 use crate::drivers::vary::seeds::BLOCK_SIZE;
 use crate::names::BrokerKind;
 use crate::plan::Request;
-use crate::spec::script::{Action, CAPABILITY, Script, Step};
 use crate::suite;
 use crate::suite::definition::manifest::ClientManifest;
 use crate::suite::definition::model::SubscriptionType;

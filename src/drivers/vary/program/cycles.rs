@@ -1,8 +1,8 @@
 //! Draws scripts that open and close clients repeatedly, while sends, ACKs or timers are pending.
 
 use super::{RELEASES, ScriptBuilder};
+use crate::checks::spec::script::{Action, Step};
 use crate::drivers::vary::swarm::Owner;
-use crate::spec::script::{Action, Step};
 use crate::suite::definition::vary::Mode;
 
 const CYCLES_MS: u32 = 4000;

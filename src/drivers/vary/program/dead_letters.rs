@@ -1,8 +1,8 @@
 //! Takes messages all the way to the DLQ. Other steps seldom release a message that often.
 
 use super::ScriptBuilder;
+use crate::checks::spec::script::Action;
 use crate::drivers::vary::swarm::{MAX_WAIT_MS, Owner};
-use crate::spec::script::Action;
 use crate::suite::definition::vary::Mode;
 
 const FAILURES: &[Action] = &[Action::Nack, Action::NackId, Action::Retry];

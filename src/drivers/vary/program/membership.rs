@@ -1,9 +1,9 @@
 //! Draws scripts in which members join and leave: under a lasting backlog, or in a large group.
 
 use super::{DISRUPTIONS, MAX_STREAM_EVENTS, RELEASES, ScriptBuilder};
+use crate::checks::spec::script::{Action, Step};
 use crate::drivers::vary::swarm::Owner;
 use crate::names::BrokerKind;
-use crate::spec::script::{Action, Step};
 use crate::suite::definition::vary::{LimitUnit, Mode};
 
 const MAX_STREAM_MEMBERS: u32 = 5;

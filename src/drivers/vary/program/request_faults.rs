@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use super::ScriptBuilder;
+use crate::checks::spec::interaction::{Action as Handling, RequestFault};
+use crate::checks::spec::script::{Action, Step};
 use crate::drivers::vary::case::consumers_after;
 use crate::drivers::vary::swarm::{MAX_WAIT_MS, Owner};
 use crate::drivers::vary::world::Pattern;
-use crate::spec::interaction::{Action as Handling, RequestFault};
-use crate::spec::script::{Action, Step};
 use crate::suite::definition::vary::{LimitUnit, Mode};
 use crate::wire::catalog::{self, ErrorKind, Needs, RequestKind};
 

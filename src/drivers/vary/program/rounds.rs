@@ -2,8 +2,8 @@
 //! again.
 
 use super::{ACKNOWLEDGMENTS, DISRUPTIONS, RELEASES, ScriptBuilder};
+use crate::checks::spec::script::{Action, Step};
 use crate::drivers::vary::swarm::Owner;
-use crate::spec::script::{Action, Step};
 use crate::suite::definition::vary::LimitUnit;
 
 const MAX_EVENTS: u32 = 300;

@@ -1,7 +1,7 @@
 //! Adds the steps that change brokers and topics to a finished script.
 
 use super::ScriptBuilder;
-use crate::spec::script::{Action, Step};
+use crate::checks::spec::script::{Action, Step};
 use crate::suite::definition::vary::Mode;
 
 impl ScriptBuilder<'_> {

@@ -2,8 +2,8 @@
 //! request of one can take effect in the middle of the next.
 
 use super::ScriptBuilder;
+use crate::checks::spec::script::{Action, Step};
 use crate::drivers::vary::swarm::Owner;
-use crate::spec::script::{Action, Step};
 
 impl ScriptBuilder<'_> {
     pub(super) fn transactions(&mut self) {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use crate::checks::spec::script::{Action, Step};
 use crate::drivers::vary::broker_options::{BATCH_INDEX_ACK, MAX_MESSAGE_SIZE};
 use crate::drivers::vary::case::{Case, is_server_wide};
-use crate::spec::script::{Action, Step};
 
 /// One way to make a case smaller.
 #[derive(Debug, Clone, PartialEq, Eq)]

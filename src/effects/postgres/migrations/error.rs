@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use super::escape_controls;
 use super::warning::MIGRATE_ADVICE;
 use crate::effects::postgres::sql_script::UnsupportedCommand;
-use crate::user_file::ReadProblem;
+use crate::names::user_file::ReadProblem;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SchemaError {

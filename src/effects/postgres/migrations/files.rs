@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use super::{Problem, pattern};
-use crate::user_file::{self, FileKind, ReadProblem};
+use crate::names::user_file::{self, FileKind, ReadProblem};
 
 const MAX_FOLDER_DEPTH: usize = 8;
 /// For all SQL files together, after decompression.

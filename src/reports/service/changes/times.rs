@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Change, VersionRuns};
-use crate::checks::state::footprints;
+use crate::checks::service::footprints;
 use crate::evidence::History;
 use crate::evidence::event::footprint::Footprint;
 use crate::evidence::event::{Event, Process};

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::checks::spec::kill::SIGKILL;
 use crate::effects::payment_provider::{FirstChargeFaults, PaymentProvider};
 use crate::effects::postgres::replication::logical_server;
 use crate::env::EnvError;
@@ -12,7 +13,6 @@ use crate::run::context::{UnitContext, WorkerBuild};
 use crate::run::execute::{RunSetup, SharedState};
 use crate::run::subjects::service::state_dir;
 use crate::run::{activity, admission, workload};
-use crate::spec::kill::SIGKILL;
 use crate::suite::definition::handler::EventSelector;
 
 /// The built workers that a unit needs, by manifest name.

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use crate::checks::spec::interaction::{Action, RequestFault};
+use crate::checks::spec::script::Step;
 use crate::evidence::event::script::ScriptRecord;
 use crate::names::{BrokerKind, serialized_name};
 use crate::proxy::ProxyAction;
-use crate::spec::interaction::{Action, RequestFault};
-use crate::spec::script::Step;
 use crate::wire::catalog::{self, ErrorKind};
 use crate::wire::operation::Exchange;
 use crate::wire::{Frame, possible_error};

@@ -12,6 +12,8 @@ use tokio::time::timeout;
 
 pub(super) use self::disruption::Handling;
 use self::disruption::{Disruption, Stage};
+use crate::checks::spec::interaction::Action;
+use crate::checks::spec::script::Step;
 use crate::evidence::Recorder;
 use crate::evidence::event::Event;
 use crate::evidence::event::script::ScriptRecord;
@@ -20,8 +22,6 @@ use crate::names::{BrokerKind, Properties};
 use crate::proxy::{
     ConnectionScope, FrameInjection, NetworkCondition, ProxyAction, UnitConnections,
 };
-use crate::spec::interaction::Action;
-use crate::spec::script::Step;
 use crate::wait;
 use crate::wire::Frame;
 use crate::wire::operation::{Meaning, Side, Status};

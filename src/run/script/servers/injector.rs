@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 use super::cohort::Cohort;
 use crate::brokers::BrokerError;
 use crate::brokers::kafka::leadership::{Leadership, Topics};
+use crate::checks::spec::restart::ShutdownMode;
 use crate::env::EnvError;
 use crate::evidence::event::{Event, FaultStage, FaultStep};
 use crate::faults::downtime::{Outage, READY_TIMEOUT, StageLog, record_version};
 use crate::faults::target::{ProbeError, ServerControl};
 use crate::plan::server_steps::ServerWideStep;
 use crate::run::servers::Server;
-use crate::spec::restart::ShutdownMode;
 use crate::suite::definition::server_pin;
 use crate::wait;
 

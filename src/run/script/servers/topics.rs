@@ -8,10 +8,10 @@ use super::ScriptServers;
 use super::injector::cluster_error;
 use crate::brokers::kafka::leadership::Topics;
 use crate::brokers::{BrokerError, UnitNames};
+use crate::checks::spec::script::{Action, topic_name};
 use crate::env::EnvError;
 use crate::evidence::event::{Event, LogEntry, ReadKind};
 use crate::names::{BrokerKind, TopicRole};
-use crate::spec::script::{Action, topic_name};
 use crate::suite::definition::model::Topology;
 use crate::wait;
 

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::checks::spec::interaction::Action;
 use crate::evidence::event::script::ScriptRecord;
 use crate::names::{BrokerKind, serialized_name};
 use crate::run::script::faults::Handling;
-use crate::spec::interaction::Action;
 use crate::wire::catalog;
 use crate::wire::operation::{Exchange, Side, Status};
 

@@ -3,7 +3,8 @@
 use std::time::Instant;
 
 use super::serial;
-use crate::completion::limits::{CRASH_LOOP_EXITS, FETCH_TIMEOUT, SHORT_REACTION};
+use crate::checks::completion::limits::{CRASH_LOOP_EXITS, FETCH_TIMEOUT, SHORT_REACTION};
+use crate::checks::spec::cut::{NetworkFault, ServerRole};
 use crate::env::EnvError;
 use crate::evidence::event::Process;
 use crate::faults::target::{Proxy, Target};
@@ -11,7 +12,6 @@ use crate::names::{BrokerKind, Cause, Role};
 use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext, abort};
 use crate::run::subjects::start_worker;
 use crate::run::waiting::is_met_by;
-use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::wait::{self, PollOutcome};
 
 /// Runs the producers among `workers` while no message is delivered, and removes them.

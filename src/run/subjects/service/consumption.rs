@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::brokers::UnitNames;
-use crate::completion::rules::acks::{self, Habits};
+use crate::checks::completion::rules::acks::{self, Habits};
 use crate::evidence::event::{Event, Process};
 use crate::evidence::{History, Recorder};
 use crate::names::{ACK, BrokerKind, Cause, TopicRole, kind_matches};

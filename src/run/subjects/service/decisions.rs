@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::observed::Services;
-use crate::checks::state::StateSpec;
-use crate::completion::limits::{CRASH_LOOP_EXITS, NACK_DELAY, REACTION};
-use crate::completion::observation::{Observation, Sample};
-use crate::completion::rules::handover::Successor;
-use crate::completion::rules::stall::{self, Situation};
-use crate::completion::rules::start_up::{self, stands_by};
+use crate::checks::completion::limits::{CRASH_LOOP_EXITS, NACK_DELAY, REACTION};
+use crate::checks::completion::observation::{Observation, Sample};
+use crate::checks::completion::rules::handover::Successor;
+use crate::checks::completion::rules::stall::{self, Situation};
+use crate::checks::completion::rules::start_up::{self, stands_by};
+use crate::checks::service::StateSpec;
 use crate::evidence::event::{Exit, Process};
 use crate::names::event_id::event_id;
 use crate::suite::definition::model::WorkerSpec;

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use super::plain;
-use crate::completion::limits::GROUP_EVENTS;
-use crate::completion::rules::serial::is_group_done;
+use crate::checks::completion::limits::GROUP_EVENTS;
+use crate::checks::completion::rules::serial::is_group_done;
 use crate::env::EnvError;
 use crate::names::event_id::event_id;
 use crate::run::context::UnitContext;

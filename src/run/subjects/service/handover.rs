@@ -4,8 +4,12 @@ use std::time::{Duration, Instant};
 
 use super::consumption::{Activity, RebalanceStage};
 use crate::brokers::kafka::members;
-use crate::completion::limits::{DEFAULT_SETTLE, REACTION};
-use crate::completion::rules::handover::{Arrival, Peer, Successor, Takeover, is_waiting};
+use crate::checks::completion::limits::{DEFAULT_SETTLE, REACTION};
+use crate::checks::completion::rules::handover::{Arrival, Peer, Successor, Takeover, is_waiting};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::cut::{NetworkFault, ServerRole};
+use crate::checks::spec::frame::FrameAction;
+use crate::checks::spec::interaction::Action;
 use crate::env::EnvError;
 use crate::evidence::event::{Event, Process};
 use crate::faults::target::{Outcome, Processes, Progress, Proxy, Target};
@@ -15,10 +19,6 @@ use crate::run::progress::UnitProgress;
 use crate::run::subjects::start_process;
 use crate::run::supervisor_state::SupervisorState;
 use crate::run::waiting::is_met_by;
-use crate::spec::FaultSpec;
-use crate::spec::cut::{NetworkFault, ServerRole};
-use crate::spec::frame::FrameAction;
-use crate::spec::interaction::Action;
 use crate::wait::{self, Deadline, PollOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -4,7 +4,7 @@
 use parking_lot::Mutex;
 
 use super::refused_versions::{FETCH, PRODUCE};
-use crate::completion::limits::REACTION;
+use crate::checks::completion::limits::REACTION;
 use crate::names::client_setting::ClientSetting;
 use crate::names::{BrokerKind, Cause};
 use crate::run::activity::Stopwatch;

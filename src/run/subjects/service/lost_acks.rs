@@ -2,8 +2,8 @@
 //! commit or cumulative ACK, but the event after the fault reaches only one partition of one topic.
 
 use super::{consumption, position_of_event, quiescence};
-use crate::completion::decision::Decision;
-use crate::completion::rules::acks::Recovery;
+use crate::checks::completion::decision::Decision;
+use crate::checks::completion::rules::acks::Recovery;
 use crate::env::EnvError;
 use crate::faults::injection::Injection;
 use crate::faults::target::{Probes, Processes};

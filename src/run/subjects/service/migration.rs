@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::{command, jvm_options, launches};
-use crate::completion::limits::RETRY_ATTEMPTS;
+use crate::checks::completion::limits::RETRY_ATTEMPTS;
 use crate::effects::Migrator;
 use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::checks::spec::FaultSpec;
 use crate::evidence::event::{Exit, Process};
 use crate::names::Role;
 use crate::plan::Unit;
 use crate::run::progress::UnitProgress;
 use crate::run::supervisor_state::SupervisorState;
-use crate::spec::FaultSpec;
 use crate::suite::definition::model::WorkerSpec;
 
 /// The input of every decision. It has no server and no live process, so a test can build it.

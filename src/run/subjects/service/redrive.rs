@@ -3,7 +3,7 @@
 
 use super::pipeline::copies;
 use super::topics::error_paths::observed_dlqs;
-use crate::checks::state::dead_letters::diverted_events;
+use crate::checks::service::dead_letters::diverted_events;
 use crate::effects;
 use crate::env::EnvError;
 use crate::evidence::event::{Event, Process};

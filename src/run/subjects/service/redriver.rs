@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 use super::consumption::Activity;
 use super::handover;
 use crate::brokers::{BrokerError, UnitNames};
-use crate::completion::limits::CRASH_LOOP_EXITS;
+use crate::checks::completion::limits::CRASH_LOOP_EXITS;
+use crate::checks::spec::withhold::WithheldResource;
 use crate::evidence::event::{Exit, Process};
 use crate::names::{Cause, Role, TopicRole};
 use crate::proxy::{FrameInjection, ProxyAction};
 use crate::run::context::{UnitContext, abort};
 use crate::run::subjects;
-use crate::spec::withhold::WithheldResource;
 use crate::wait::PollOutcome;
 use crate::wire::Frame;
 

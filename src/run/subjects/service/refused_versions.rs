@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::brokers::kafka::version::{ServedVersions, served_versions};
-use crate::completion::limits::REACTION;
+use crate::checks::completion::limits::REACTION;
 use crate::names::client_setting::ClientSetting;
 use crate::names::{BrokerKind, Cause};
 use crate::run::activity::Stopwatch;

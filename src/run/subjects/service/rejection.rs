@@ -9,10 +9,12 @@ use super::error_log::{LogOffsets, NewOutput};
 use super::topics::spelling::{find_setting, is_dlq, topic_setting};
 use super::{quiescence, topics};
 use crate::brokers::UnitNames;
-use crate::checks::state::StateSpec;
-use crate::checks::state::error_topics::{Purpose, purpose_of};
-use crate::completion::limits::SHORT_REACTION;
-use crate::completion::rules::rejection::{Evidence, Problem, Rejection, Stage, keeps_failing};
+use crate::checks::completion::limits::SHORT_REACTION;
+use crate::checks::completion::rules::rejection::{
+    Evidence, Problem, Rejection, Stage, keeps_failing,
+};
+use crate::checks::service::StateSpec;
+use crate::checks::service::error_topics::{Purpose, purpose_of};
 use crate::effects;
 use crate::evidence::event::table::{Table, TableKind};
 use crate::evidence::event::{Event, Exit, Process};

@@ -1,6 +1,6 @@
 //! Reports the statements, calls and ACKs in which a service mentions an event.
 
-use crate::completion::observation::Observation;
+use crate::checks::completion::observation::Observation;
 use crate::evidence::event::Process;
 use crate::run::supervisor_state::SupervisorState;
 

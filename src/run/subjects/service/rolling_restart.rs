@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use super::{backlog, handover};
-use crate::completion::limits::ROLLING_EVENT_INTERVAL;
+use crate::checks::completion::limits::ROLLING_EVENT_INTERVAL;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::rolling_restart::RollingRestartSpec;
 use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};
 use crate::faults::injection::Injection;
@@ -14,8 +16,6 @@ use crate::faults::target::Processes;
 use crate::faults::{kill, terminate};
 use crate::run::context::UnitContext;
 use crate::run::triggers::check_injection;
-use crate::spec::FaultSpec;
-use crate::spec::rolling_restart::RollingRestartSpec;
 use crate::wait::{self, PollOutcome};
 
 /// Holds most of the workload back, before any producer starts.

@@ -7,8 +7,8 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Mutex as AsyncMutex, MutexGuard as AsyncMutexGuard};
 
 use super::{consumption, lost_acks};
-use crate::completion::decision::Decision;
-use crate::completion::rules::stall;
+use crate::checks::completion::decision::Decision;
+use crate::checks::completion::rules::stall;
 use crate::run::context::UnitContext;
 use crate::run::supervisor::note_decision;
 use crate::run::supervisor_state::SupervisorState;

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use tokio::sync::Mutex;
 
 use super::{command, launches};
-use crate::completion::limits::STORE_TIMEOUT;
+use crate::checks::completion::limits::STORE_TIMEOUT;
 use crate::effects::EffectSource;
 use crate::effects::probes::{CommandError, ERROR_PLACE, StoreCommands};
 use crate::env::EnvError;

@@ -4,11 +4,11 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::Mutex;
 
+use crate::checks::completion::limits::{BRIEF_REST, IDLE_WRITES, SERIAL_SILENCE};
+use crate::checks::completion::rules::serial::Writes;
 use crate::checks::format_ids;
-use crate::checks::state::StateSpec;
-use crate::checks::state::heartbeats::{Reading, WriteCounter};
-use crate::completion::limits::{BRIEF_REST, IDLE_WRITES, SERIAL_SILENCE};
-use crate::completion::rules::serial::Writes;
+use crate::checks::service::StateSpec;
+use crate::checks::service::heartbeats::{Reading, WriteCounter};
 use crate::effects;
 use crate::env::EnvError;
 use crate::evidence::event::Event;

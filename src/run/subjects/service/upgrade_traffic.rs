@@ -3,7 +3,8 @@
 
 use std::time::Instant;
 
-use crate::completion::limits::{UPGRADE_CATCH_UP, UPGRADE_EVENT_INTERVAL};
+use crate::checks::completion::limits::{UPGRADE_CATCH_UP, UPGRADE_EVENT_INTERVAL};
+use crate::checks::spec::FaultSpec;
 use crate::evidence::Recorder;
 use crate::evidence::event::Event;
 use crate::faults::injection::Injection;
@@ -12,7 +13,6 @@ use crate::names::event_id::event_id;
 use crate::plan::Unit;
 use crate::run::context::UnitContext;
 use crate::run::progress::UnitProgress;
-use crate::spec::FaultSpec;
 use crate::wait;
 
 /// Holds most of the workload back, before any producer starts.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc::UnboundedReceiver;
 
+use crate::checks::spec::kill::SIGKILL;
 use crate::evidence::event::{CallResult, Event, Exit, FailpointHit, Process};
 use crate::faults::target::Progress;
 use crate::names::{CallOutcome, Cause, Failpoint, Operation, Role};
@@ -13,7 +14,6 @@ use crate::run::hello::{Hello, PlannedClient};
 use crate::run::progress::UnitProgress;
 use crate::run::triggers::failpoint;
 use crate::run::{supervisor, workload};
-use crate::spec::kill::SIGKILL;
 use crate::workers::live::WorkerMessage;
 use crate::workers::protocol::FromWorker;
 

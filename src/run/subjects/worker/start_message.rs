@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::brokers::UnitNames;
+use crate::checks::spec::{EventRef, FaultSpec};
 use crate::effects::postgres::outbox::outbox_table_name;
 use crate::evidence::event::Process;
 use crate::names::{BrokerKind, Properties, Role};
@@ -11,7 +12,6 @@ use crate::plan::Unit;
 use crate::run::context::UnitContext;
 use crate::run::progress::UnitProgress;
 use crate::run::{feed, outbox, workload};
-use crate::spec::{EventRef, FaultSpec};
 use crate::suite::definition::handler::rules_matching_event;
 use crate::suite::definition::model::{SubscriptionType, WorkerSpec};
 use crate::suite::definition::vocabulary::PATTERN_WITHOUT_DATABASE;

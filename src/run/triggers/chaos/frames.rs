@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::scheduler::ProgressFrame;
 use super::step;
+use crate::checks::spec::chaos::{ChaosSpec, SqlRequest, Step, StepFrame, StepKind};
 use crate::evidence::event::{FaultStage, Process};
 use crate::names::event_id::{event_id, ordinal_of};
 use crate::names::interaction::{Dependency, Operation};
@@ -16,7 +17,6 @@ use crate::proxy::{FrameInjection, ProxyAction};
 use crate::run::context::UnitContext;
 use crate::run::progress::UnitProgress;
 use crate::run::triggers::frame_receipt;
-use crate::spec::chaos::{ChaosSpec, SqlRequest, Step, StepFrame, StepKind};
 use crate::wire::operation::Meaning;
 use crate::wire::{self, Frame};
 

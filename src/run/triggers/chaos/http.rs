@@ -2,13 +2,13 @@
 
 use super::step::{ActiveStep, Healing};
 use super::to_duration;
+use crate::checks::spec::chaos::StepKind;
 use crate::effects::http::Call;
 use crate::evidence::event::Process;
 use crate::faults;
 use crate::run::progress::UnitProgress;
 use crate::run::subjects::service::handover;
 use crate::run::subjects::service::observed::Services;
-use crate::spec::chaos::StepKind;
 
 pub(in crate::run::triggers) fn awaits_call(progress: &UnitProgress) -> bool {
     let state = progress.chaos.lock();

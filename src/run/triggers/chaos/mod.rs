@@ -17,6 +17,8 @@ use tokio::sync::watch;
 use self::scheduler::{ScheduledStep, StepScheduler};
 use crate::brokers::UnitNames;
 use crate::checks::CheckSpec;
+use crate::checks::spec::chaos::{ChaosSpec, Step, StepKind};
+use crate::checks::spec::duration::DurationSpec;
 use crate::effects::http::Call;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
@@ -26,8 +28,6 @@ use crate::plan::Unit;
 use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext, WorkerBuild, abort};
 use crate::run::subjects::service::{consumption, quiescence};
 use crate::run::{feed, monitor, subjects};
-use crate::spec::chaos::{ChaosSpec, Step, StepKind};
-use crate::spec::duration::DurationSpec;
 use crate::wait::{self, PollOutcome};
 use crate::workers::protocol::STREAMED_WORKLOAD;
 

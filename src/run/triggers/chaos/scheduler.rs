@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use super::to_duration;
+use crate::checks::spec::chaos::{ChaosSpec, Step, StepFrame, StepKind};
+use crate::checks::spec::cut::ServerRole;
 use crate::evidence::event::Process;
-use crate::spec::chaos::{ChaosSpec, Step, StepFrame, StepKind};
-use crate::spec::cut::ServerRole;
 
 /// The frames that show a consumer's progress. The values are bit flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -268,7 +268,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::spec::duration::DurationSpec;
+    use crate::checks::spec::duration::DurationSpec;
 
     fn scheduler(steps: &[Step]) -> StepScheduler {
         StepScheduler::new(&ChaosSpec { steps: steps.to_vec(), ..ChaosSpec::default() })

@@ -6,6 +6,8 @@ use futures_util::FutureExt;
 
 use super::step::{ActiveStep, Healing};
 use crate::brokers::kafka::leader::{self, Leader};
+use crate::checks::spec::admin::AdminAction;
+use crate::checks::spec::chaos::StepKind;
 use crate::env::EnvError;
 use crate::faults::admin;
 use crate::faults::cluster::NodeLoss;
@@ -15,8 +17,6 @@ use crate::names::pulsar_node::NodeRole;
 use crate::names::{BrokerKind, TopicRole};
 use crate::run::context::UnitContext;
 use crate::run::node::Node;
-use crate::spec::admin::AdminAction;
-use crate::spec::chaos::StepKind;
 use crate::wait::{self, PollOutcome, WaitError};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 
 use super::scheduler::ScheduledStep;
 use super::{to_duration, wait_at_most};
+use crate::checks::spec::chaos::{DEFAULT_OUTAGE_S, Step, StepFrame, StepKind};
+use crate::checks::spec::cut::{NetworkFault, ServerRole};
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
 use crate::faults::injection::Injection;
@@ -16,8 +18,6 @@ use crate::run::context::UnitContext;
 use crate::run::subjects;
 use crate::run::subjects::service::handover;
 use crate::run::triggers::announce;
-use crate::spec::chaos::{DEFAULT_OUTAGE_S, Step, StepFrame, StepKind};
-use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::wait;
 
 const RECENT_EVENTS: usize = 200;

@@ -5,14 +5,14 @@ use std::sync::atomic::Ordering;
 
 use super::selection::View;
 use super::{Request, count_failure, is_service, on_request, receipt, trigger, wait_for_release};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::interaction::{Handling, InteractionFault, RequestError};
 use crate::effects::http::Call;
 use crate::env::EnvError;
 use crate::evidence::event::Process;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::run::context::UnitContext;
 use crate::run::triggers::{check_injection, finish};
-use crate::spec::FaultSpec;
-use crate::spec::interaction::{Handling, InteractionFault, RequestError};
 use crate::wire::operation::Side;
 
 /// Handles the call if a fault applies to it, and otherwise returns it.

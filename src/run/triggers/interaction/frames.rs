@@ -11,6 +11,10 @@ use super::{
     run_injector, trigger, wait_for_release,
 };
 use crate::brokers::UnitNames;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::cut::{NetworkFault, ServerRole};
+use crate::checks::spec::frame::{FrameAction, FrameSelector};
+use crate::checks::spec::interaction::{Handling, InteractionFault, RequestError};
 use crate::evidence::event::Process;
 use crate::faults::injection::Injection;
 use crate::faults::target::Proxy;
@@ -24,10 +28,6 @@ use crate::run::progress::UnitProgress;
 use crate::run::subjects::service::api::attribution;
 use crate::run::triggers::{check_injection, frame_receipt};
 use crate::run::{subjects, workload};
-use crate::spec::FaultSpec;
-use crate::spec::cut::{NetworkFault, ServerRole};
-use crate::spec::frame::{FrameAction, FrameSelector};
-use crate::spec::interaction::{Handling, InteractionFault, RequestError};
 use crate::wire::operation::{FrameOperation, Meaning, Side};
 use crate::wire::{self, Frame, refusal};
 

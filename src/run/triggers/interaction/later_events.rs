@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use super::{POLL_INTERVAL, faults_of};
+use crate::checks::spec::interaction::InteractionFault;
 use crate::names::Role;
 use crate::run::context::UnitContext;
 use crate::run::progress::UnitProgress;
 use crate::run::subjects::service::api::sender;
 use crate::run::{feed, subjects};
-use crate::spec::interaction::InteractionFault;
 use crate::wait::{self, PollOutcome};
 
 /// Holds the events back, before any producer starts.

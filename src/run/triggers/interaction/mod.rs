@@ -12,7 +12,10 @@ use std::time::{Duration, Instant};
 
 use self::selection::{Selected, Selector, View};
 use super::{check_injection, finish};
-use crate::completion::limits::BACKGROUND_WORK;
+use crate::checks::completion::limits::BACKGROUND_WORK;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::frame::FrameAction;
+use crate::checks::spec::interaction::{Action, InteractionFault};
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::faults;
 use crate::faults::http::EVENTS_PER_RECEIPT;
@@ -24,9 +27,6 @@ use crate::names::{BrokerKind, Role};
 use crate::plan::Unit;
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::{handover, pipeline};
-use crate::spec::FaultSpec;
-use crate::spec::frame::FrameAction;
-use crate::spec::interaction::{Action, InteractionFault};
 use crate::wait::{self, PollOutcome};
 use crate::wire::operation::Side;
 

@@ -2,17 +2,17 @@
 //! the first to reach its number claims the request. This needs no server, process or clock.
 
 use super::{PACED_REQUESTS, Request, drops_publishes};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::frame::FrameSelector;
+use crate::checks::spec::http::HttpFaultSpec;
+use crate::checks::spec::interaction::{Action, InteractionFault};
+use crate::checks::spec::outage::{Interruption, OutageSpec};
 use crate::evidence::event::Process;
 use crate::names::event_id::event_id;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::names::{ACK, BrokerKind, ServerKind, kind_matches};
 use crate::run::progress::UnitProgress;
 use crate::run::request_log::RequestLog;
-use crate::spec::FaultSpec;
-use crate::spec::frame::FrameSelector;
-use crate::spec::http::HttpFaultSpec;
-use crate::spec::interaction::{Action, InteractionFault};
-use crate::spec::outage::{Interruption, OutageSpec};
 use crate::wire::Frame;
 use crate::wire::operation::{Meaning, Side};
 

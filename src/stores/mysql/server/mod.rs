@@ -20,7 +20,7 @@ use self::client::{Client, ReadError};
 use self::reader::Reader;
 use super::dissector::MysqlDissector;
 use super::writes::WriteCounts;
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 use crate::effects::EffectSource;
 use crate::effects::postgres::queries::QueryOutcome;
 use crate::env::EnvError;

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::catalog::{self, Column, TableStatus};
 use super::changes::{Changes, Relation, Snapshots, is_large};
 use super::client::{RawRow, ReadError};
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 use crate::effects::postgres::snapshot::{add_referenced_events, keep_clocks};
 use crate::effects::rows::from_fields;
 use crate::evidence::event::table::{Row, Seed, Table, TableKind};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use redis::Value;
 use serde_json::{Map, Value as Json};
 
-use crate::completion::limits::SHORT_KEY_LIFE;
+use crate::checks::completion::limits::SHORT_KEY_LIFE;
 use crate::effects::formats::to_text;
 use crate::stores::redis::keys::is_word;
 

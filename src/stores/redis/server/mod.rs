@@ -21,7 +21,7 @@ use tokio::sync::Mutex;
 use self::reader::Reader;
 use super::dissector::RedisDissector;
 use super::usage::SharedUsage;
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 use crate::effects::EffectSource;
 use crate::env::EnvError;
 use crate::evidence::event::table::Table;

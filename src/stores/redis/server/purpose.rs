@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::entry::{DataType, Entry};
 use super::keyspace::ChangedKey;
-use crate::completion::limits::RATE_WINDOW;
+use crate::checks::completion::limits::RATE_WINDOW;
 use crate::evidence::event::table::Purpose;
 use crate::stores::redis::keys::Key;
 use crate::stores::redis::usage::TableUsage;

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::entry::{Entry, Item};
 use super::keyspace::{ChangedKey, Group, Keyspace};
 use super::purpose;
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 use crate::effects::formats::to_text;
 use crate::effects::rows::{MAX_ROWS, clock_columns, from_fields};
 use crate::evidence::event::table::{Purpose, Row, Seed, Table, TableKind};

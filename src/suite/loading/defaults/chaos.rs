@@ -6,8 +6,8 @@ use super::{
     consumers, entries, entries_mut, faults, has_check, has_service, has_share_group, insert,
     items, merge, pattern_change, text,
 };
-use crate::spec::chaos::{DEFAULT_OUTAGE_S, DEFAULT_STEPS};
-use crate::spec::duration::DurationSpec;
+use crate::checks::spec::chaos::{DEFAULT_OUTAGE_S, DEFAULT_STEPS};
+use crate::checks::spec::duration::DurationSpec;
 use crate::suite::definition::vocabulary::PATTERN_WITHOUT_DATABASE;
 
 pub(super) fn complete(scenario: &mut Value, events: u32) {

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{entries, insert, items, merge, text};
-use crate::spec::script::Action;
+use crate::checks::spec::script::Action;
 use crate::suite::definition::script::MAX_EVENTS;
 
 /// The number of events that the steps send. `None` if the scenario has no script.

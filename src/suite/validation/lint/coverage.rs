@@ -2,9 +2,9 @@
 //! something has to be able to fail each check. It is enough that a failure is possible.
 
 use crate::checks::CheckSpec;
+use crate::checks::spec::withhold::WithheldResource;
+use crate::checks::spec::{EventRef, FailpointTrigger, FaultSpec};
 use crate::names::{EventSet, Role, TopicRole};
-use crate::spec::withhold::WithheldResource;
-use crate::spec::{EventRef, FailpointTrigger, FaultSpec};
 use crate::suite::definition::handler::{EventSelector, HandlerAction};
 use crate::suite::definition::model::PhaseEndCondition;
 use crate::suite::definition::vocabulary::event_set_of_check;

@@ -2,9 +2,9 @@
 //! that no fault verifies, and too few partitions.
 
 use crate::checks::CheckSpec;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::withhold::WithheldResource;
 use crate::names::BrokerKind;
-use crate::spec::FaultSpec;
-use crate::spec::withhold::WithheldResource;
 use crate::suite::definition::model::{
     DeadLetterMode, ResourcePresence, SubscriptionType, WorkerSpec,
 };

@@ -4,9 +4,9 @@
 use super::coverage::trigger_can_match;
 use super::handler_outcomes::{MAX_HANDLER_RULES, ack_timeout_ms, exceeds_timeout, sampled_mask};
 use crate::checks::CheckSpec;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::stall::StallEnd;
 use crate::names::{EventSet, Role};
-use crate::spec::FaultSpec;
-use crate::spec::stall::StallEnd;
 use crate::suite::definition::handler::EventSelector;
 use crate::suite::definition::vocabulary::ack_timeout_option;
 use crate::suite::definition::waits::option_ms;

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::handler_outcomes::{DlqState, may_give_up, stuck_mask};
 use crate::checks::ExtraEvidence;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::kill::AfterKill;
+use crate::checks::spec::withhold::{WithheldResource, WithholdSpec};
 use crate::names::{BrokerKind, Role, TopicRole};
-use crate::spec::FaultSpec;
-use crate::spec::kill::AfterKill;
-use crate::spec::withhold::{WithheldResource, WithholdSpec};
 use crate::suite::definition::effective_scenario::EffectiveScenario;
 use crate::suite::definition::model::{Phase, PhaseEndCondition, WorkerSpec};
 use crate::suite::definition::outbox::{applications, outbox_owner};

@@ -1,13 +1,13 @@
 //! Validates a `chaos` fault and its steps.
 
 use super::bounds::Bounds;
-use crate::names::{BrokerKind, Role, ServerKind, serialized_name};
-use crate::spec::chaos::{
+use crate::checks::spec::chaos::{
     ChaosSpec, DEFAULT_STEPS, Environment, MAX_STEPS, Step, StepFrame, StepKind,
 };
-use crate::spec::cut::NetworkFault;
-use crate::spec::duration::DurationSpec;
-use crate::spec::restart::Takedown;
+use crate::checks::spec::cut::NetworkFault;
+use crate::checks::spec::duration::DurationSpec;
+use crate::checks::spec::restart::Takedown;
+use crate::names::{BrokerKind, Role, ServerKind, serialized_name};
 use crate::suite::definition::model::{SubscriptionType, Topology, WorkerSpec};
 use crate::suite::loading::source::YamlPath;
 use crate::suite::validation::rule::Rule;

@@ -2,14 +2,14 @@
 
 use super::bounds::Bounds;
 use super::{contradictions, exercised, program};
-use crate::checks::dead_letters::DeadLettersSpec;
-use crate::checks::gaps::GapsSpec;
-use crate::checks::not_redelivered::Since;
-use crate::checks::outbox_status::OutboxStatusSpec;
-use crate::checks::redelivery_counts::RedeliveryCountsSpec;
+use crate::checks::events::dead_letters::DeadLettersSpec;
+use crate::checks::events::gaps::GapsSpec;
+use crate::checks::events::not_redelivered::Since;
+use crate::checks::events::outbox_status::OutboxStatusSpec;
+use crate::checks::events::redelivery_counts::RedeliveryCountsSpec;
+use crate::checks::spec::FaultSpec;
 use crate::checks::{Bound, CheckSpec};
 use crate::names::{EventSet, Role, TopicRole};
-use crate::spec::FaultSpec;
 use crate::suite::definition::handler::EventSelector;
 use crate::suite::definition::model::PhaseEndCondition;
 use crate::suite::definition::outbox::applications;

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use super::options::{self, WorkerOptions};
 use super::settings::{self, Scope};
 use super::{checks, events, frames, handler, outbox, program, stalls, workers};
+use crate::checks::spec::frame::FrameSpec;
+use crate::checks::spec::{EventRef, FaultSpec};
 use crate::checks::{CHECKS, CheckSpec};
-use crate::spec::frame::FrameSpec;
-use crate::spec::{EventRef, FaultSpec};
 use crate::suite::definition::control_spec::{
     ControlOverrides, ControlSpec, Defect, FaultOverrides, WorkerOverrides,
 };

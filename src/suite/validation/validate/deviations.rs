@@ -5,7 +5,7 @@
 use jiff::ToSpan;
 use jiff::civil::Date;
 
-use crate::checks::{CHECKS, CheckSpec, PinSubject, check_names, promises};
+use crate::checks::{CHECKS, CheckSpec, PinSubject, check_names, script};
 use crate::names::ServerKind;
 use crate::suite::definition::deviations::{
     AffectedVersions, DeviationSpec, ScenarioDeviationSpec, VersionSpecificChecks,
@@ -43,7 +43,7 @@ pub(super) fn validate_known(validator: &mut Validator) {
         validate_entry(&location, known, problems);
         if is_guarantee_check(&known.check) && !runs_check(scenario, &known.check) {
             let names: Vec<&str> = match scenario.workload.script {
-                Some(_) => promises::NAMES.to_vec(),
+                Some(_) => script::NAMES.to_vec(),
                 None => scenario.checks.iter().map(|check| check.value.name()).collect(),
             };
             let message = format!("this scenario does not run the check `{}`", known.check);
@@ -141,7 +141,7 @@ fn validate_entry(location: &Location, known: &ScenarioDeviationSpec, problems: 
         problems.push(check.problem_with_help(Rule::KnownEvidence, message, help));
     } else if !is_guarantee_check(&known.check) {
         let message = format!("unknown check `{}`", known.check);
-        let help = suggest(&known.check, check_names().into_iter().chain(promises::NAMES));
+        let help = suggest(&known.check, check_names().into_iter().chain(script::NAMES));
         problems.push(check.problem_with_suggestion(Rule::UnknownCheck, message, help));
     }
     let affected = &known.versions_of;
@@ -300,11 +300,11 @@ fn parse_date(text: &str) -> Option<Date> {
 
 /// Whether a failure of this check can be a known deviation.
 fn is_guarantee_check(name: &str) -> bool {
-    promises::NAMES.contains(&name) || (name != EVIDENCE_CHECK && check_names().contains(&name))
+    script::NAMES.contains(&name) || (name != EVIDENCE_CHECK && check_names().contains(&name))
 }
 
 fn runs_check(scenario: &Scenario, name: &str) -> bool {
-    let is_promise = promises::NAMES.contains(&name);
+    let is_promise = script::NAMES.contains(&name);
     if scenario.workload.script.is_some() {
         return is_promise;
     }

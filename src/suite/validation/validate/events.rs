@@ -1,7 +1,7 @@
 //! Validates the event and the failpoint that a trigger refers to.
 
+use crate::checks::spec::EventRef;
 use crate::names::{Failpoint, Role};
-use crate::spec::EventRef;
 use crate::suite::loading::source::YamlPath;
 use crate::suite::validation::rule::Rule;
 use crate::suite::validation::validator::Validator;

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use crate::checks::exercised::{ExercisedFeature, ExercisedSpec, MIN_BATCH_SIZE};
+use crate::checks::events::exercised::{ExercisedFeature, ExercisedSpec, MIN_BATCH_SIZE};
 use crate::names::{BrokerKind, EventSet};
 use crate::suite::definition::model::Workload;
 use crate::suite::loading::source::YamlPath;

@@ -2,12 +2,14 @@
 //! server's protocol must have that frame, and the fault's action must be possible on it.
 
 use super::events::{validate_event, validate_failpoint};
+use crate::checks::spec::EventRef;
+use crate::checks::spec::cut::ServerRole;
+use crate::checks::spec::duration::DurationSpec;
+use crate::checks::spec::frame::{
+    AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec,
+};
+use crate::checks::spec::outage::OutageSpec;
 use crate::names::{BrokerKind, Failpoint, Role, ServerKind};
-use crate::spec::EventRef;
-use crate::spec::cut::ServerRole;
-use crate::spec::duration::DurationSpec;
-use crate::spec::frame::{AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec};
-use crate::spec::outage::OutageSpec;
 use crate::suite::loading::problem::suggest;
 use crate::suite::loading::source::YamlPath;
 use crate::suite::validation::rule::Rule;

@@ -1,7 +1,7 @@
 //! Validates the HTTP endpoints of a scenario's programs, and the faults at their requests.
 
-use crate::spec::duration::DurationSpec;
-use crate::spec::http::{HttpAction, HttpFaultSpec};
+use crate::checks::spec::duration::DurationSpec;
+use crate::checks::spec::http::{HttpAction, HttpFaultSpec};
 use crate::suite::definition::endpoint::EndpointSpec;
 use crate::suite::definition::program::ServiceSpec;
 use crate::suite::loading::problem::suggest;

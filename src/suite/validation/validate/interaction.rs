@@ -1,11 +1,11 @@
 //! Validates an `interaction` fault: its keys must fit its action, its dependency and its worker.
 
 use super::http::require_endpoint;
+use crate::checks::spec::duration::DurationSpec;
+use crate::checks::spec::interaction::{Action, InteractionFault, RequestError};
+use crate::checks::spec::outage::Interruption;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::names::{BrokerKind, Role, serialized_name};
-use crate::spec::duration::DurationSpec;
-use crate::spec::interaction::{Action, InteractionFault, RequestError};
-use crate::spec::outage::Interruption;
 use crate::suite::loading::source::YamlPath;
 use crate::suite::validation::rule::Rule;
 use crate::suite::validation::validator::Validator;

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::checks::spec::script::Script;
 use crate::names::{BrokerKind, Role};
-use crate::spec::script::Script;
 use crate::suite::definition::client_libraries::{ClientLibraries, ClientLibrary};
 use crate::suite::definition::ignored_options;
 use crate::suite::definition::options::{self, AllowedValues, ClientOptions, WORKER_OPTIONS};

@@ -2,12 +2,12 @@
 //! judges it. Worker settings are rejected, because nothing would pass them to the program.
 
 use crate::checks::CheckSpec;
-use crate::checks::state::expectations::{QueryError, query_warning, statement_of};
-use crate::checks::state::{StateSpec, WorkloadSize};
+use crate::checks::service::expectations::{QueryError, query_warning, statement_of};
+use crate::checks::service::{StateSpec, WorkloadSize};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::republish::RepublishSpec;
+use crate::checks::spec::rolling_restart::RollingRestartSpec;
 use crate::names::Role;
-use crate::spec::FaultSpec;
-use crate::spec::republish::RepublishSpec;
-use crate::spec::rolling_restart::RollingRestartSpec;
 use crate::suite::definition::model::WorkerSpec;
 use crate::suite::definition::program::ServiceSpec;
 use crate::suite::loading::problem::ProblemDetails;

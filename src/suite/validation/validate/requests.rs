@@ -1,7 +1,7 @@
 //! Validates the HTTP requests that a program declares.
 
+use crate::checks::spec::FaultSpec;
 use crate::names::Role;
-use crate::spec::FaultSpec;
 use crate::suite::definition::program::ServiceSpec;
 use crate::suite::definition::request::{RequestLine, check_header};
 use crate::suite::loading::source::YamlPath;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::checks::state::StateSpec;
+use crate::checks::service::StateSpec;
 use crate::suite::loading::source::YamlPath;
 use crate::suite::validation::rule::Rule;
 use crate::suite::validation::validator::Validator;

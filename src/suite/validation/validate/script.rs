@@ -6,8 +6,8 @@ mod tests;
 
 use super::bounds::{Bounds, NOT_LOAD_HELP};
 use super::{options, workers};
+use crate::checks::spec::script::Script;
 use crate::names::BrokerKind;
-use crate::spec::script::Script;
 use crate::suite::definition::model::{ResourcePresence, SubscriptionType};
 use crate::suite::definition::script::{MAX_EVENTS, MAX_STEPS};
 use crate::suite::loading::source::YamlPath;

@@ -1,8 +1,8 @@
 //! Validates the `until` of a `stall` or `freeze` fault: the condition that resumes the paused
 //! worker has to be reachable.
 
-use crate::spec::EventRef;
-use crate::spec::stall::StallEnd;
+use crate::checks::spec::EventRef;
+use crate::checks::spec::stall::StallEnd;
 use crate::suite::definition::handler::{HandlerAction, rules_matching_event};
 use crate::suite::definition::model::WorkerSpec;
 use crate::suite::definition::vocabulary::ack_timeout_option;

@@ -11,7 +11,7 @@ use super::super::trace::Trace;
 use super::super::{find_cause, loss, repetition};
 use super::outputs::Outputs;
 use super::{Origin, Pipeline};
-use crate::checks::state::failed_requests::{request_in_flight, sent_requests};
+use crate::checks::service::failed_requests::{request_in_flight, sent_requests};
 use crate::evidence::event::Event;
 use crate::evidence::event::table::TableKind;
 use crate::names::interaction::Operation::{Call, Publish};

@@ -12,14 +12,14 @@ use self::outputs::{Output, Outputs};
 use super::cause::LikelyCause;
 use super::symptom::{Symptom, changed_tables};
 use super::trace::{Trace, is_newer};
-use crate::checks::state::changes::TableChanges;
-use crate::checks::state::recorded_tables;
+use crate::checks::service::changes::TableChanges;
+use crate::checks::service::recorded_tables;
+use crate::checks::spec::FaultSpec;
 use crate::evidence::History;
 use crate::evidence::event::names::{Consumed, UsedNames};
 use crate::evidence::event::table::topic_label;
 use crate::evidence::event::{Event, FaultStage};
 use crate::names::interaction::Operation;
-use crate::spec::FaultSpec;
 
 /// The service at fault, and the evidence against it.
 #[derive(Debug, Clone, PartialEq)]

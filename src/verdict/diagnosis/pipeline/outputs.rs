@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::step::ChangeKind;
 use super::super::trace::sql_changes;
-use crate::checks::state::changes::TableChanges;
-use crate::checks::state::failed_requests::request_in_flight;
+use crate::checks::service::changes::TableChanges;
+use crate::checks::service::failed_requests::request_in_flight;
 use crate::evidence::History;
 use crate::evidence::event::names::UsedNames;
 use crate::evidence::event::table::{TableKind, topic_label};

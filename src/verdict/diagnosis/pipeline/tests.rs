@@ -6,7 +6,7 @@ use super::super::CauseKind::{self, *};
 use super::super::tests::notation::{WORKERS, faults, history};
 use super::super::tests::{copies, payments, value};
 use super::*;
-use crate::checks::state::failed_requests::may_follow_message;
+use crate::checks::service::failed_requests::may_follow_message;
 use crate::evidence::event::table::TableKind;
 
 const API: &str = "a commit 0 orders outbox, a respond 2 201";

@@ -3,8 +3,8 @@
 
 use serde_json::{Value, json};
 
+use crate::checks::spec::FaultSpec;
 use crate::evidence::History;
-use crate::spec::FaultSpec;
 
 pub(crate) const WORKERS: [&str; 3] = ["a", "b", "relay"];
 

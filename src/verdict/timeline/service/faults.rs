@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::checks::disposition::EventAccounts;
+use crate::checks::events::disposition::EventAccounts;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::frame::FrameAction;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process, Record};
 use crate::names::kind_matches;
 use crate::plan::Unit;
-use crate::spec::FaultSpec;
-use crate::spec::frame::FrameAction;
 use crate::verdict::timeline::TimelineEntry;
 use crate::verdict::timeline::entries::{TimelineBuilder, fault_label};
 use crate::wire;

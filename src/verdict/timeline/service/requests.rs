@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{ServiceTimeline, Step, steps};
-use crate::checks::state::failed_requests::{request_in_flight, sent_requests};
+use crate::checks::service::failed_requests::{request_in_flight, sent_requests};
 use crate::evidence::History;
 use crate::evidence::event::trace::{RequestTarget, TracedAction, TracedRequest};
 use crate::evidence::event::{Event, Process};

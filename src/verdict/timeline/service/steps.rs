@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ServiceTimeline, Step, requests};
 use crate::checks::format_count;
-use crate::checks::state::failed_requests::{may_follow_message, request_in_flight};
+use crate::checks::service::failed_requests::{may_follow_message, request_in_flight};
 use crate::evidence::History;
 use crate::evidence::event::http::HttpCall;
 use crate::evidence::event::trace::TracedAction::{

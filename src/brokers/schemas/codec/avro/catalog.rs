@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::super::error::LoadError;
 use super::super::files::{extension_of, read_text};
 use super::super::json::without_comments;
-use crate::user_file::real_path;
+use crate::names::user_file::real_path;
 
 /// The attributes that hold further schemas.
 pub(super) const PARTS: [&str; 4] = ["type", "fields", "items", "values"];

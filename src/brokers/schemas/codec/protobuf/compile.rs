@@ -17,7 +17,7 @@ use super::super::files::read_text;
 use super::super::json::without_comments;
 use super::roots::buf_roots;
 use super::{bundled, descriptor_set};
-use crate::user_file::ReadProblem;
+use crate::names::user_file::ReadProblem;
 
 const MAX_FILES: usize = 1000;
 

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use super::{Property, Scenarios};
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::admin::{AdminAction, AdminSpec};
 use crate::drivers::generated::scenario::{FLOW, PRODUCER, Scenario, phase};
 use crate::drivers::generated::traffic::Traffic;
 use crate::names::{BrokerKind, TopicRole};
-use crate::spec::FaultSpec;
-use crate::spec::admin::{AdminAction, AdminSpec};
 use crate::suite::definition::handler::EventSelector;
 use crate::suite::definition::model::{
     PhaseEndCondition, RepeatPayload, RepeatPublish, WorkerSpec, WorkloadSubset,

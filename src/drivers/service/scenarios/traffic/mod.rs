@@ -8,8 +8,12 @@ mod tests;
 
 use super::builders::FAULT_ID;
 use super::{Candidate, Scenarios};
-use crate::checks::state::WorkloadSize;
-use crate::checks::state::risks::Risk;
+use crate::checks::service::WorkloadSize;
+use crate::checks::service::risks::Risk;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::duration::DurationSpec;
+use crate::checks::spec::interaction::{Action, InteractionFault};
+use crate::checks::spec::rolling_restart::RollingRestartSpec;
 use crate::drivers::generated::scenario::{KEYS, PRODUCER, Scenario};
 use crate::drivers::generated::traffic::Property::{
     self, Backlog, Batches, Compaction, Concurrent, FarCopy, HotKey, IdleGap, LongField, ManyKeys,
@@ -20,10 +24,6 @@ use crate::drivers::generated::traffic::Traffic;
 use crate::drivers::service::matrix::{Flow, Setting};
 use crate::drivers::service::steps::Step;
 use crate::names::interaction::Operation;
-use crate::spec::FaultSpec;
-use crate::spec::duration::DurationSpec;
-use crate::spec::interaction::{Action, InteractionFault};
-use crate::spec::rolling_restart::RollingRestartSpec;
 use crate::suite::definition::handler::EventSelector;
 use crate::suite::definition::model::{RepeatPayload, RepeatPublish};
 

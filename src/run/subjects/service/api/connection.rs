@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 
 use super::error::ApiError;
 use super::{POLL_INTERVAL, Route, state_of};
-use crate::completion::limits::API_SHARE;
+use crate::checks::completion::limits::API_SHARE;
 use crate::effects::http::client::{Request, Response};
 use crate::evidence::event::Process;
 use crate::faults::target::Progress;

@@ -15,11 +15,11 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 
 use self::template::SetupValues;
+use crate::checks::spec::cut::ServerRole;
 use crate::evidence::event::Process;
 use crate::names::interaction::Interaction;
 use crate::proxy::UnitConnections;
 use crate::run::context::UnitContext;
-use crate::spec::cut::ServerRole;
 use crate::suite::definition::program::ServiceSpec;
 use crate::suite::definition::request::RequestLine;
 use crate::wire::generated_ids::GeneratedIds;

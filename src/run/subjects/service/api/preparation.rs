@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use super::connection::{self, patience, wait_for};
 use super::error::ApiError;
 use super::{POLL_INTERVAL, Route, routes, state_of, template};
-use crate::completion::limits::{API_RETRY_DELAY, BUSY_FACTOR};
+use crate::checks::completion::limits::{API_RETRY_DELAY, BUSY_FACTOR};
 use crate::evidence::event::{Event, Process};
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;

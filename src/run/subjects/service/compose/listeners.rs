@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use parking_lot::Mutex;
 
 use super::clients::{self, container_address};
+use crate::checks::spec::cut::ServerRole;
 use crate::containers::compose::network::Anchor;
 use crate::containers::compose::stack::{Gateway, Replacement};
 use crate::env::EnvError;
@@ -15,7 +16,6 @@ use crate::proxy::TcpProxy;
 use crate::proxy::incoming::{Client, Incoming};
 use crate::run::context::UnitContext;
 use crate::run::triggers::http;
-use crate::spec::cut::ServerRole;
 
 #[derive(Default)]
 pub(super) struct Listeners {

@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 
 use crate::brokers::{BrokerError, StoredMessage, UnitNames, kafka, pulsar};
 use crate::checks::format_count;
+use crate::checks::spec::FaultSpec;
 use crate::effects::topics::resolve;
 use crate::env::EnvError;
 use crate::faults::injection::Injection;
@@ -13,7 +14,6 @@ use crate::names::event_id::{event_id, ordinal_of};
 use crate::names::{BrokerKind, TopicRole};
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::api::attribution::event_of_message;
-use crate::spec::FaultSpec;
 
 /// The copies in each topic, by its name in the settings.
 #[derive(Debug, Default)]

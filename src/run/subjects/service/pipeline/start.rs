@@ -1,6 +1,6 @@
 //! Decides in which order the services of a pipeline start, and when they are ready.
 
-use crate::completion::rules::start_up;
+use crate::checks::completion::rules::start_up;
 use crate::names::Role;
 use crate::process::sockets::Transport;
 use crate::run::context::UnitContext;

@@ -8,8 +8,8 @@ use tokio::sync::mpsc::unbounded_channel;
 
 use super::is_new_group;
 use crate::brokers::BrokerError;
-use crate::checks::state::StateSpec;
-use crate::completion::rules::start_up::SetUp;
+use crate::checks::completion::rules::start_up::SetUp;
+use crate::checks::service::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;

@@ -4,9 +4,9 @@
 //! a staging table that has the duplicate.
 
 use super::state::Rows;
+use crate::checks::completion::rules::pending::Review;
 use crate::checks::format_ids;
-use crate::checks::state::StateSpec;
-use crate::completion::rules::pending::Review;
+use crate::checks::service::StateSpec;
 use crate::names::identity::{TRY_PROPERTY, UnitId};
 use crate::run::context::UnitContext;
 

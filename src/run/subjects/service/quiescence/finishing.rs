@@ -6,15 +6,17 @@ use parking_lot::Mutex;
 
 use super::state::{Rows, Writes, current_writes, has_written_all, writes_of_control};
 use super::{late_retries, learned_settle_time, timers};
-use crate::checks::state::StateSpec;
-use crate::checks::state::dead_letters::diverted_events;
-use crate::completion::decision::Decision;
-use crate::completion::limits::{
+use crate::checks::completion::decision::Decision;
+use crate::checks::completion::limits::{
     BACKGROUND_WORK, BRIEF_REST, LONGEST_PAUSE, SLOWNESS_FACTOR, STORE_TIMEOUT,
 };
-use crate::completion::rules::late_retries::{RetryWait, SuspectedLoss};
-use crate::completion::rules::pending::{Circumstances, Pause, Review};
-use crate::completion::rules::rest::{Rest, Resumption, is_snapshot_due, written_groups};
+use crate::checks::completion::rules::late_retries::{RetryWait, SuspectedLoss};
+use crate::checks::completion::rules::pending::{Circumstances, Pause, Review};
+use crate::checks::completion::rules::rest::{Rest, Resumption, is_snapshot_due, written_groups};
+use crate::checks::service::StateSpec;
+use crate::checks::service::dead_letters::diverted_events;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::admin::AdminAction;
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -29,8 +31,6 @@ use crate::run::subjects::service::table_writes::{judged_tables, latest_changes}
 use crate::run::supervisor::note_decision;
 use crate::run::triggers::interaction;
 use crate::run::user_data;
-use crate::spec::FaultSpec;
-use crate::spec::admin::AdminAction;
 use crate::suite::definition::workload::PublishAttribute;
 use crate::wait::{self, Deadline, PollOutcome};
 

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use crate::checks::completion::clock::Span;
+use crate::checks::completion::decision::Decision;
+use crate::checks::completion::limits::LONGEST_PAUSE;
+use crate::checks::completion::rules::late_retries::{RetryTimer, RetryWait, SuspectedLoss};
+use crate::checks::completion::tracker::Status;
 use crate::checks::format_ids;
-use crate::completion::clock::Span;
-use crate::completion::decision::Decision;
-use crate::completion::limits::LONGEST_PAUSE;
-use crate::completion::rules::late_retries::{RetryTimer, RetryWait, SuspectedLoss};
-use crate::completion::tracker::Status;
 use crate::env::round::PerRound;
 use crate::names::Role;
 use crate::names::identity::{TRY_PROPERTY, UnitId};

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::checks::state::batching::Dependence;
-use crate::checks::state::disclosure::Originals;
-use crate::checks::state::pending::Snapshot;
-use crate::checks::state::{StateSpec, recorded_tables};
-use crate::completion::rules::pending::Review;
+use crate::checks::completion::rules::pending::Review;
+use crate::checks::service::batching::Dependence;
+use crate::checks::service::disclosure::Originals;
+use crate::checks::service::pending::Snapshot;
+use crate::checks::service::{StateSpec, recorded_tables};
 use crate::effects;
 use crate::env::EnvError;
 use crate::evidence::History;

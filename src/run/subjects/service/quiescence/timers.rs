@@ -4,10 +4,10 @@
 use parking_lot::Mutex;
 
 use super::state::Rows;
-use crate::checks::state::StateSpec;
-use crate::completion::limits::SHORT_REACTION;
-use crate::completion::rules::pending::Pause;
-use crate::completion::rules::rest::Resumption;
+use crate::checks::completion::limits::SHORT_REACTION;
+use crate::checks::completion::rules::pending::Pause;
+use crate::checks::completion::rules::rest::Resumption;
+use crate::checks::service::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::event::Event;

@@ -3,7 +3,7 @@
 //! second instance handles the other event.
 
 use super::gate_of;
-use crate::checks::state::races::Schedule;
+use crate::checks::service::races::Schedule;
 use crate::evidence::event::Process;
 use crate::names::event_id::event_id;
 use crate::names::interaction::Operation;

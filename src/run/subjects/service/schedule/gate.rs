@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::mem::take;
 
-use crate::checks::state::races::holds::HoldPoints;
+use crate::checks::service::races::holds::HoldPoints;
 use crate::evidence::event::Process;
 use crate::evidence::event::footprint::Statement;
 

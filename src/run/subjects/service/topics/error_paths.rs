@@ -3,7 +3,7 @@
 
 use super::spelling::{find_setting, is_dlq, topic_setting};
 use super::{address_of, find_backlog, manages_topics, reads, state_of, writes};
-use crate::checks::state::error_topics::{Purpose, purpose_of};
+use crate::checks::service::error_topics::{Purpose, purpose_of};
 use crate::effects::topics::{ObservedDlq, resolve};
 use crate::env::EnvError;
 use crate::evidence::History;

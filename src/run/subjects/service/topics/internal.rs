@@ -3,8 +3,8 @@
 
 use super::error_paths::is_covered;
 use super::{find_backlog, writes};
-use crate::checks::state::error_topics::{Purpose, purpose_of};
-use crate::completion::rules::acks::is_backlog_unread;
+use crate::checks::completion::rules::acks::is_backlog_unread;
+use crate::checks::service::error_topics::{Purpose, purpose_of};
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::stall;
 use crate::wait::PollOutcome;

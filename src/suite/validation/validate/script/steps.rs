@@ -2,10 +2,10 @@
 
 use super::super::bounds::{Bounds, PAYLOAD_BYTES};
 use super::{RANGE_HELP, Target};
+use crate::checks::spec::interaction::{Action as FaultAction, RequestFaultError};
+use crate::checks::spec::restart::ShutdownMode;
+use crate::checks::spec::script::{Action, MAX_CONSUMERS, Script, Step};
 use crate::names::{BrokerKind, serialized_name};
-use crate::spec::interaction::{Action as FaultAction, RequestFaultError};
-use crate::spec::restart::ShutdownMode;
-use crate::spec::script::{Action, MAX_CONSUMERS, Script, Step};
 use crate::suite::definition::model::{SubscriptionType, Topology};
 use crate::suite::definition::script::MAX_EVENTS;
 use crate::suite::loading::problem::closest_match;

@@ -14,6 +14,7 @@ use tokio::task::JoinSet;
 use self::ports::{Origin, PortMirror};
 pub(in crate::run) use self::server::ProxiedServer;
 pub(in crate::run) use self::source::StoreTables;
+use crate::checks::spec::FaultSpec;
 use crate::containers::compose::dependency::RunningDependency;
 use crate::containers::compose::project::Project;
 use crate::containers::compose::sandbox::Sandbox;
@@ -22,7 +23,6 @@ use crate::env::EnvError;
 use crate::plan::Unit;
 use crate::proxy::incoming::Incoming;
 use crate::run::context::UnitContext;
-use crate::spec::FaultSpec;
 
 #[derive(Default)]
 pub(in crate::run) struct Stores {

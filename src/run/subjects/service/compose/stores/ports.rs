@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 
 use super::datagrams;
 use super::server::ProxiedServer;
-use crate::completion::limits::{KNOWN_STORE_START, STORE_TIMEOUT};
+use crate::checks::completion::limits::{KNOWN_STORE_START, STORE_TIMEOUT};
 use crate::containers::compose::network::Anchor;
 use crate::env::EnvError;
 use crate::names::Cause;

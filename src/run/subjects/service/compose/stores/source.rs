@@ -6,8 +6,8 @@ use async_trait::async_trait;
 
 use super::server::ProxiedServer;
 use super::servers_of;
-use crate::checks::state::StateSpec;
-use crate::checks::state::sources::store_alias;
+use crate::checks::service::StateSpec;
+use crate::checks::service::sources::store_alias;
 use crate::effects::EffectSource;
 use crate::effects::postgres::queries::QueryOutcome;
 use crate::env::EnvError;
