@@ -32,6 +32,8 @@ pub use crate::evidence::event::{
 };
 pub use crate::evidence::hashing::{sha256_of, sha256_of_file};
 pub use crate::evidence::source::{HistorySource, UnusableHistory};
+pub use crate::host::process::sockets::SocketOwner;
+pub use crate::host::wait::{PollOutcome, until as wait_until};
 pub use crate::names::identity::Trial;
 pub use crate::names::setup_failure::SetupFailure;
 pub use crate::names::{
@@ -43,8 +45,6 @@ pub use crate::plan::{
     Cell, ClientPin, ComputedWait, ControlRef, CrashPoint, Expectation, FrameSide, KnownIssue,
     LeaseKind, PLAN_VERSION, RepeatedRuns, ServerKey, Unit, UnitRole,
 };
-pub use crate::process::sockets::SocketOwner;
-pub use crate::proxy::{FrameInjection, ProxyHooks, ProxyListener};
 pub use crate::reports::client_comparison::{ClientComparison, ComparisonRow};
 pub use crate::reports::conformance::{Conformance, Implementation, LevelResult};
 pub use crate::reports::console::{Style, render as render_console};
@@ -58,6 +58,7 @@ pub use crate::reports::logs::{LogTail, tails as log_tails};
 pub use crate::reports::markdown::render as render_markdown;
 pub use crate::reports::{Diagnostics, write_all as write_reports};
 pub use crate::saved::{read_evidence, read_plan};
+pub use crate::servers::proxy::{FrameInjection, ProxyHooks, ProxyListener};
 pub use crate::suite::definition::control_spec::Defect;
 pub use crate::suite::definition::deviations::{DeviationFrequency, DeviationsFile};
 pub use crate::suite::definition::effective_scenario::EffectiveScenario;
@@ -85,7 +86,6 @@ pub use crate::verdict::{
     ControlReport, Counts, Host, KnownStatus, RunEvidence, RunRecord, SourcedCount, UnitRun,
     cell_has_failed, judge as judge_histories,
 };
-pub use crate::wait::{PollOutcome, until as wait_until};
 pub use crate::wire::{
     BrokerError, ConnectionParser, Direction, EventIndex, FRAME_MAX, Frame, TLS_KIND, UNKNOWN_KIND,
     fakeable_kinds, frame_kinds,
@@ -93,7 +93,6 @@ pub use crate::wire::{
 
 #[cfg(feature = "servers")]
 pub use crate::{
-    brokers::{Broker, UnitNames, connect as connect_broker, server_spec as broker_spec},
     cli::command::{definition as command_definition, main as run_command_line},
     cli::explain::{Explanations, keyword_index, list as list_keywords},
     cli::init::{InitOptions, files as init_files, init},
@@ -101,16 +100,19 @@ pub use crate::{
     cli::redaction::capture_environment,
     cli::report::conformance_results,
     cli::validate::{MessageFormat, rules as list_rules, validate as validate_command},
-    containers::engine::select_context,
-    containers::image::{ImageChoice, candidate_names},
-    containers::spec::{ServerAddresses, ServerSpec},
     drivers::pipeline::fail_fast::FirstFailure,
     drivers::pipeline::pins_lock::Lock,
     drivers::planning::worker_dirs::manifests as worker_manifests,
-    effects::postgres::{EffectsDatabase, UnitDatabase, server_spec as postgres_spec, worker_url},
-    env::checkout::cache_folder,
-    env::run_lock::LABEL_RUN,
+    host::containers::engine::select_context,
+    host::containers::image::{ImageChoice, candidate_names},
+    host::containers::spec::{ServerAddresses, ServerSpec},
+    host::env::checkout::cache_folder,
+    host::env::run_lock::LABEL_RUN,
     run::execute::NextAction,
-    run::servers::{NO_ADDRESSES, server_spec},
-    workers::build::{build as build_worker, lock_files_hash},
+    run::worker::build::{build as build_worker, lock_files_hash},
+    servers::brokers::{Broker, UnitNames, connect as connect_broker, server_spec as broker_spec},
+    servers::effects::postgres::{
+        EffectsDatabase, UnitDatabase, server_spec as postgres_spec, worker_url,
+    },
+    servers::pool::{NO_ADDRESSES, server_spec},
 };

@@ -23,9 +23,11 @@
     allow(dead_code, unreachable_pub, unused_imports)
 )]
 
+#[cfg(not(checks_only))]
+mod host;
 mod names;
-
-mod wait;
+#[cfg(not(checks_only))]
+mod servers;
 
 mod wire;
 
@@ -48,33 +50,6 @@ mod reports;
 
 #[cfg(not(checks_only))]
 mod saved;
-
-#[cfg(not(checks_only))]
-mod env;
-
-#[cfg(not(checks_only))]
-mod process;
-
-#[cfg(not(checks_only))]
-mod containers;
-
-#[cfg(not(checks_only))]
-mod proxy;
-
-#[cfg(not(checks_only))]
-mod brokers;
-
-#[cfg(all(feature = "servers", not(checks_only)))]
-mod workers;
-
-#[cfg(all(feature = "servers", not(checks_only)))]
-mod effects;
-
-#[cfg(not(checks_only))]
-mod stores;
-
-#[cfg(not(checks_only))]
-mod faults;
 
 #[cfg(all(feature = "servers", not(checks_only)))]
 mod run;

@@ -11,12 +11,12 @@ use std::{env, fs, io};
 
 #[path = "../../fixtures/workers/rust/build.rs"]
 mod client_versions;
-#[path = "../../src/env/checkout/listing.rs"]
+#[path = "../../src/host/env/checkout/listing.rs"]
 mod listing;
 
 const WORKER_SOURCES: &str = "fixtures/workers/rust/src";
-const RELAY_SOURCE: &str = "src/process/relay/program.rs";
-const RELAY_MODULE: &str = "src/process/network/seccomp.rs";
+const RELAY_SOURCE: &str = "src/host/process/relay/program.rs";
+const RELAY_MODULE: &str = "src/host/process/network/seccomp.rs";
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=ci/cargo/build.rs");
@@ -86,7 +86,7 @@ fn watched_paths(path: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(if watched == children { vec![path.to_owned()] } else { watched })
 }
 
-/// Returns one element of `env::checkout::embedded::EMBEDDED`. It includes a copy of the file,
+/// Returns one element of `host::env::checkout::embedded::EMBEDDED`. It includes a copy of the file,
 /// because the compiler would track the original.
 fn embed(path: &Path, copy: &Path) -> io::Result<String> {
     fs::write(copy, fs::read(path)?)?;

@@ -4,10 +4,10 @@
 
 mod chance;
 #[allow(dead_code)]
-#[path = "../../src/brokers/external/client_properties.rs"]
+#[path = "../../src/servers/brokers/external/client_properties.rs"]
 mod client_properties;
 mod harness;
-#[path = "../../src/brokers/external/jks.rs"]
+#[path = "../../src/servers/brokers/external/jks.rs"]
 mod jks;
 #[path = "../../src/names/key_filter.rs"]
 mod key_filter;

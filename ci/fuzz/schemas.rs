@@ -3,7 +3,7 @@
 
 mod chance;
 #[allow(dead_code, unused_imports)]
-#[path = "../../src/brokers/schemas/codec/mod.rs"]
+#[path = "../../src/servers/brokers/schemas/codec/mod.rs"]
 mod codec;
 mod harness;
 #[allow(dead_code, unused_imports)]

@@ -8,9 +8,9 @@ use std::str::FromStr;
 use clap::ValueEnum;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 
-use crate::containers::image::ImageChoice;
 use crate::drivers::planning::worker_dirs;
-use crate::env::checkout;
+use crate::host::containers::image::ImageChoice;
+use crate::host::env::checkout;
 
 /// The environment variable that sets `--workers` for all commands.
 pub(crate) const WORKERS_VARIABLE: &str = "ACKPROOF_WORKERS";

@@ -2,8 +2,8 @@
 
 use super::{exit, output};
 use crate::checks::format_count;
-use crate::containers::cleanup::{CleanupScope, remove_dead_runs};
-use crate::containers::engine::DockerEngine;
+use crate::host::containers::cleanup::{CleanupScope, remove_dead_runs};
+use crate::host::containers::engine::DockerEngine;
 
 /// Cleans up, prints what was removed and returns the exit code. Active runs are left alone.
 pub(crate) async fn clean(scope: CleanupScope) -> u8 {

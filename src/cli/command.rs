@@ -22,13 +22,13 @@ use super::{
     judge, list, man, output, plan, protocol_check, report, rerun, run, schema, sweep, try_command,
     validate, verify, watch,
 };
-use crate::containers::cleanup::CleanupScope;
-use crate::containers::image::ImageChoice;
 use crate::drivers::Error;
 use crate::drivers::pipeline::baseline::BaselineReport;
 use crate::drivers::pipeline::options::RunOptions;
 use crate::drivers::pipeline::{progress, reaper};
 use crate::drivers::planning::worker_dirs;
+use crate::host::containers::cleanup::CleanupScope;
+use crate::host::containers::image::ImageChoice;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
 

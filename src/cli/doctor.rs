@@ -10,21 +10,21 @@ use super::arguments::images_variable_problem;
 use super::redaction::load_redaction_patterns;
 use super::{exit, init, output, service_file};
 use crate::checks::format_count;
-use crate::containers::cleanup::container_counts_by_run;
-use crate::containers::compose::error::ComposeError;
-use crate::containers::compose::files::compose_command;
-use crate::containers::compose::relays;
-use crate::containers::engine::DockerEngine;
-use crate::containers::image::recipes_folder;
 use crate::drivers::planning::worker_dirs::manifest_paths;
-use crate::env::EnvError;
-use crate::env::checkout::cache_folder;
-use crate::env::run_lock::state_folder;
-use crate::env::settings::ServerSettings;
+use crate::host::containers::cleanup::container_counts_by_run;
+use crate::host::containers::compose::error::ComposeError;
+use crate::host::containers::compose::files::compose_command;
+use crate::host::containers::compose::relays;
+use crate::host::containers::engine::DockerEngine;
+use crate::host::containers::image::recipes_folder;
+use crate::host::env::EnvError;
+use crate::host::env::checkout::cache_folder;
+use crate::host::env::run_lock::state_folder;
+use crate::host::env::settings::ServerSettings;
+use crate::run::worker::build::probe_toolchain;
+use crate::run::worker::cache;
 use crate::suite::definition::manifest;
 use crate::suite::loading::parse::parse_document;
-use crate::workers::build::probe_toolchain;
-use crate::workers::cache;
 
 /// Why a requirement is not met.
 #[derive(Debug, thiserror::Error)]

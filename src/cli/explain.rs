@@ -17,7 +17,7 @@ use super::command;
 use super::keyword_schemas::{Glossary, ProtocolKeywords, ReportKeywords};
 use crate::drivers::planning::{self, worker_dirs};
 use crate::drivers::service::glossary;
-use crate::env::checkout::embedded;
+use crate::host::env::checkout::embedded;
 use crate::suite::loading::problem;
 use crate::suite::loading::source::{SourceFile, YamlStep};
 use crate::suite::reference::keywords::{

@@ -9,7 +9,7 @@ use clap::builder::PossibleValuesParser;
 use super::init::{require_vacant, write_problem};
 use super::schema;
 use crate::drivers::planning::worker_dirs::{WORKERS_DIR, built_in_names};
-use crate::env::checkout::embedded;
+use crate::host::env::checkout::embedded;
 use crate::suite::Problem;
 use crate::suite::reference::schema::FileKind;
 use crate::verdict::command::shell_quote;

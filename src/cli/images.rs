@@ -10,17 +10,17 @@ use tokio::sync::mpsc;
 
 use super::selection::{PlanArguments, SelectionArguments};
 use super::{exit, output};
-use crate::containers::engine::DockerEngine;
-use crate::containers::image::{self, ImageChoice, ResolvedImage};
-use crate::containers::server_logs::ServerLogs;
 use crate::drivers::Error;
 use crate::drivers::pipeline::{interrupt, pins_lock};
 use crate::drivers::planning::RunnablePlan;
-use crate::env::ports::PortAllocator;
-use crate::env::run_lock::{Keep, RunLock};
-use crate::env::settings::ServerSettings;
+use crate::host::containers::engine::DockerEngine;
+use crate::host::containers::image::{self, ImageChoice, ResolvedImage};
+use crate::host::containers::server_logs::ServerLogs;
+use crate::host::env::ports::PortAllocator;
+use crate::host::env::run_lock::{Keep, RunLock};
+use crate::host::env::settings::ServerSettings;
 use crate::plan::{LeaseKind, Plan, ServerKey, Unit};
-use crate::run::servers::{BootSetup, Lease, NO_ADDRESSES, ServerPool, server_spec};
+use crate::servers::pool::{BootSetup, Lease, NO_ADDRESSES, ServerPool, server_spec};
 
 /// What to do with the images once they are available.
 #[derive(Debug, Args)]

@@ -1,11 +1,11 @@
 //! The reasons why the options of `try` and `chaos` are refused, and their wording.
 
 use super::try_command::{BROKER_QUESTION, HttpOptionError, NO_UPGRADE};
-use crate::containers::compose::error::ComposeError;
 use crate::drivers::Error;
 use crate::drivers::messages::error::MessageError;
 use crate::drivers::planning::cluster::ClusterRefusal;
 use crate::drivers::service::UpgradeError;
+use crate::host::containers::compose::error::ComposeError;
 use crate::names::BrokerKind;
 use crate::suite::definition::request::RequestError;
 
@@ -23,7 +23,7 @@ pub(crate) enum OptionError {
     #[error("{0}")]
     Program(String),
     #[error(transparent)]
-    Input(#[from] crate::run::feed::inputs::InputError),
+    Input(#[from] crate::run::unit::feed::inputs::InputError),
     #[error("--broker is missing: {}", BROKER_QUESTION)]
     MissingBroker,
     #[error("invalid broker `{0}`: expected kafka or pulsar")]

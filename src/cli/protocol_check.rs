@@ -14,16 +14,16 @@ use crate::checks::format_count;
 use crate::drivers::pipeline::interrupt;
 use crate::drivers::pipeline::options::RunOptions;
 use crate::drivers::planning::{self, worker_dirs};
-use crate::env::EnvError;
-use crate::env::checkout::embedded;
-use crate::env::run_lock::{Keep, RunLock, state_folder};
+use crate::host::env::EnvError;
+use crate::host::env::checkout::embedded;
+use crate::host::env::run_lock::{Keep, RunLock, state_folder};
+use crate::host::process::spawner::Spawner;
 use crate::plan::Request;
-use crate::process::spawner::Spawner;
 use crate::reports::write_atomically;
+use crate::run::worker::build;
+use crate::run::worker::probe::{ProbeResult, ProtocolProbe, run_probe};
 use crate::suite;
 use crate::suite::definition::manifest::WorkerManifest;
-use crate::workers::build;
-use crate::workers::probe::{ProbeResult, ProtocolProbe, run_probe};
 
 /// The scenarios and their pins, each as a file name and the path of its built-in source.
 const SUITE_FILES: [(&str, &str); 3] = [

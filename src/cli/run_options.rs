@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command};
 
 use super::arguments::{IMAGES_VARIABLE, one_or_more};
-use crate::containers::image::ImageChoice;
 use crate::drivers::pipeline::options::{KnownDeviations, OnFailure, ProgressOutput, RunOptions};
-use crate::env::run_lock::Keep;
+use crate::host::containers::image::ImageChoice;
+use crate::host::env::run_lock::Keep;
 
 /// The options that `run` and `rerun` share.
 #[derive(Debug, Args)]

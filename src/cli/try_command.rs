@@ -42,7 +42,6 @@ pub(crate) use self::service_options::ServiceOptions;
 use super::arguments::{IMAGES_VARIABLE, WORKERS_VARIABLE, path_or_built_in};
 use super::option_error::OptionError;
 use super::{exit, output};
-use crate::containers::image::ImageChoice;
 use crate::drivers::Error;
 use crate::drivers::generated::{OUT_DIR, Workspace};
 use crate::drivers::pipeline::options::{OnFailure, ProgressOutput, RunOptions};
@@ -50,6 +49,7 @@ use crate::drivers::pipeline::server_keeper::ServerKeeper;
 use crate::drivers::planning::{pin, worker_dirs};
 use crate::drivers::service::ServiceTest;
 use crate::drivers::service::selection::Selection;
+use crate::host::containers::image::ImageChoice;
 use crate::names::BrokerKind;
 
 pub(crate) const BROKER_QUESTION: &str = "Which broker does the consumer use (kafka or pulsar)?";

@@ -10,13 +10,13 @@ use clap::{ArgMatches, Command, FromArgMatches};
 use super::run_reports::{self, RunReports};
 use super::try_command::{self, LoopArguments, ServiceOptions, TryArguments};
 use super::{exit, output, service_file};
-use crate::containers::compose::stack;
 use crate::drivers::Error;
 use crate::drivers::pipeline::interrupt;
 use crate::drivers::pipeline::server_keeper::ServerKeeper;
 use crate::drivers::watch::{WatchedPaths, Watcher};
-use crate::effects::postgres::migrations;
-use crate::env::round;
+use crate::host::containers::compose::stack;
+use crate::host::env::round;
+use crate::servers::effects::postgres::migrations;
 
 /// The options besides `--schema` whose values are files or folders that ackproof reads.
 const INPUT_OPTIONS: [&str; 3] = ["file", "samples", "compose"];

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use crate::env::private_files;
+use crate::host::env::private_files;
 use crate::reports;
 use crate::saved::PLAN_FILE;
 use crate::saved::parts::MERGED_FILE;

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use super::planning::worker_dirs;
-use crate::containers::image::ImageChoice;
+use crate::host::containers::image::ImageChoice;
 
 pub(super) struct RunCommand(Vec<String>);
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 
 use super::pipeline::options::{ProgressOutput, RunOptions};
-use crate::env::round::PerRound;
 use crate::evidence::secrets::redact;
+use crate::host::env::round::PerRound;
 use crate::reports::ci_log::{Syntax, escape_commands};
 use crate::suite::Problem;
 

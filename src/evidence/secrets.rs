@@ -4,7 +4,7 @@
 //! shown by its `origins`.
 //!
 //! Rows are concealed by `checks::service::disclosure`, statements by `wire::postgres::text`, routes
-//! by `effects::http::route`, and plans by the suite's `program_inputs` and `program_arguments`.
+//! by `servers::effects::http::route`, and plans by the suite's `program_inputs` and `program_arguments`.
 
 mod colours;
 mod detect;

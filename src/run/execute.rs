@@ -1,13 +1,17 @@
 //! Runs a whole plan: boots the servers, runs the units in parallel, and removes the servers.
 //! Each unit is a task with its own history, so an error in one does not affect the others.
 
+pub(crate) mod admission;
+mod capacity;
 pub(crate) mod checkpoint;
 mod cohorts;
+pub(crate) mod external;
 mod head_start;
 mod parking;
 mod planned_unit;
 pub(crate) mod session;
 mod stages;
+pub(crate) mod start_slots;
 mod unit_task;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,25 +25,25 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::task::JoinSet;
 
+use self::admission::Admission;
 use self::checkpoint::{Checkpoint, server_run};
 use self::cohorts::Cohorts;
 use self::head_start::HeadStarts;
 pub(crate) use self::stages::{StagePlanner, StageStatus};
 use super::ProgressSender;
-use super::admission::Admission;
-use super::references::References;
 use super::script::pool::WorkerPool;
-use super::servers::kept::KeptServers;
-use super::servers::{BootSetup, Lease, ServerPool};
+use super::unit::references::References;
 use crate::checks::spec::FaultSpec;
-use crate::containers::compose::pool::SandboxPool;
-use crate::containers::server_logs::ServerLogs;
-use crate::effects::postgres::UnitDatabase;
-use crate::env::EnvError;
-use crate::env::health::HealthMonitor;
+use crate::host::containers::compose::pool::SandboxPool;
+use crate::host::containers::server_logs::ServerLogs;
+use crate::host::env::EnvError;
+use crate::host::env::health::HealthMonitor;
+use crate::host::process::spawner::{ProcessSpec, Spawner};
 use crate::names::BrokerKind;
 use crate::plan::{Plan, Unit};
-use crate::process::spawner::{ProcessSpec, Spawner};
+use crate::servers::effects::postgres::UnitDatabase;
+use crate::servers::pool::kept::KeptServers;
+use crate::servers::pool::{BootSetup, Lease, ServerPool};
 use crate::suite::definition::model::PhaseEndCondition;
 use crate::verdict::{ServerRun, UnitRun, WorkerRun};
 

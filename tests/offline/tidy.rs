@@ -60,7 +60,7 @@ fn every_pure_layer_is_below_every_live_layer() {
 fn a_two_hop_violation_is_reported_with_its_chain() {
     let sources = [
         SourceFile::new("src/checks/x.rs", "//! x\nuse crate::faults::FaultSpec;"),
-        SourceFile::new("src/faults/mod.rs", "use crate::brokers::Broker;"),
+        SourceFile::new("src/run/faults/mod.rs", "use crate::brokers::Broker;"),
     ];
     let expected = [
         "src/checks/x.rs:2: upward import: checks -> faults",

@@ -25,9 +25,9 @@ use crate::drivers::generated::traffic::Property;
 use crate::drivers::planning::worker_dirs::{WorkerManifests, all_clients_have};
 use crate::drivers::service::description::Service;
 use crate::names::{BrokerKind, serialized_name};
+use crate::run::worker::protocol::STREAMED_WORKLOAD;
 use crate::suite::definition::handler::MAX_WORKLOAD_EVENTS;
 use crate::suite::definition::model::SubscriptionType;
-use crate::workers::protocol::STREAMED_WORKLOAD;
 
 /// Keeps the generated suite within the size limits of one file.
 const SEEDS_MAX: usize = 100;

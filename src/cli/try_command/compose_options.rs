@@ -3,8 +3,8 @@
 use clap::Args;
 
 use crate::cli::option_error::OptionError;
-use crate::containers::compose::kind::ServiceKind;
-use crate::containers::compose::stack;
+use crate::host::containers::compose::kind::ServiceKind;
+use crate::host::containers::compose::stack;
 use crate::names::BrokerKind;
 use crate::suite::definition::compose::ComposeSpec;
 

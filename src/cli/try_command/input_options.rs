@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::brokers::schemas::DecimalEncoding;
 use crate::drivers::messages::export::Format;
+use crate::servers::brokers::schemas::DecimalEncoding;
 use crate::suite::definition::id_location::IdLocation;
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]

@@ -7,10 +7,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use super::tests::parse;
-use crate::brokers::schemas::MessageSchema;
 use crate::plan::{Plan, Unit};
-use crate::run::feed::inputs::setup_items;
-use crate::run::workload;
+use crate::run::unit::feed::inputs::setup_items;
+use crate::run::unit::workload;
+use crate::servers::brokers::schemas::MessageSchema;
 
 const AVRO: &str = "fixtures/testdata/message-schemas/order.avsc";
 const TWO_TOPICS: &str = r#"{"topic": "orders", "value": "order {event}"}

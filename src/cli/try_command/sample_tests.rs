@@ -19,9 +19,9 @@ use crate::drivers::messages::export::{self, Content, Format};
 use crate::drivers::service::ServiceTest;
 use crate::drivers::service::description::Service;
 use crate::plan::Plan;
-use crate::run::workload;
+use crate::run::unit::workload;
+use crate::run::worker::protocol::WorkItem;
 use crate::suite::definition::program::{ServiceSpec, read_samples_file};
-use crate::workers::protocol::WorkItem;
 
 const KCAT: &str = r#"{"topic":"orders","partition":0,"offset":5,"tstype":"create","ts":1,"#;
 

@@ -34,9 +34,9 @@ use crate::drivers::service::samples::Samples;
 use crate::drivers::stderr;
 use crate::evidence::secrets::externalize;
 use crate::names::BrokerKind;
-use crate::run::feed::inputs;
+use crate::run::unit::feed::inputs;
+use crate::run::worker::protocol::{CHOSEN_PARTITION, STREAMED_WORKLOAD};
 use crate::suite::definition::program::ServiceSpec;
-use crate::workers::protocol::{CHOSEN_PARTITION, STREAMED_WORKLOAD};
 
 /// Each of the five keys has two events.
 const TEMPLATE_EVENTS: usize = 10;

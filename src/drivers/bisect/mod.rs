@@ -28,11 +28,11 @@ use crate::evidence::hashing::sha256_of;
 use crate::names::identity::{CellId, Suffix};
 use crate::plan::Cell;
 use crate::plan::fingerprint::ScenarioKey;
+use crate::run::worker::releases::WorkerBuildError;
 use crate::saved::{EvidenceError, evidence_error};
 use crate::suite::Problem;
 use crate::suite::definition::pins::is_pin;
 use crate::suite::validation::rule::Rule;
-use crate::workers::releases::WorkerBuildError;
 
 pub(crate) struct BisectRequest {
     /// The server or client library, named as for `--pin`.

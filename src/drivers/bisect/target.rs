@@ -4,19 +4,19 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::checks::PinSubject;
-use crate::containers::engine::DockerEngine;
-use crate::containers::image;
-use crate::containers::image::ImageChoice;
 use crate::drivers::planning::worker_dirs;
-use crate::env::EnvError;
+use crate::host::containers::engine::DockerEngine;
+use crate::host::containers::image;
+use crate::host::containers::image::ImageChoice;
+use crate::host::env::EnvError;
 use crate::names::ServerKind;
 use crate::plan::Unit;
-use crate::run::servers;
+use crate::run::worker::releases::{self, WorkerBuildError};
+use crate::servers::pool;
 use crate::suite::Problem;
 use crate::suite::definition::manifest::WorkerManifest;
 use crate::suite::loading::problem::{ProblemDetails, suggest};
 use crate::suite::validation::rule::Rule;
-use crate::workers::releases::{self, WorkerBuildError};
 
 const SERVERS: [ServerKind; 3] = [ServerKind::Kafka, ServerKind::Pulsar, ServerKind::Postgres];
 
@@ -68,7 +68,7 @@ impl Target {
     ) -> Result<(), WorkerBuildError> {
         let engine = DockerEngine::connect().await.map_err(WorkerBuildError::Other)?;
         match self {
-            Self::Server(server) => servers::obtain_image(*server, version, &engine, images)
+            Self::Server(server) => pool::obtain_image(*server, version, &engine, images)
                 .await
                 .map_err(WorkerBuildError::Fetch),
             Self::Library { library, manifest, dir } => {

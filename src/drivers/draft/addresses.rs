@@ -5,9 +5,9 @@ use reqwest::Url;
 use super::names::has_word;
 use super::probes::is_store;
 use super::{Draft, Subject};
-use crate::containers::compose::kind::ServiceKind;
-use crate::containers::compose::project::Service;
-use crate::containers::compose::purpose::Purpose;
+use crate::host::containers::compose::kind::ServiceKind;
+use crate::host::containers::compose::project::Service;
+use crate::host::containers::compose::purpose::Purpose;
 
 /// A URL in a variable with one of these in its name receives no business effect.
 const OTHER_URL_WORDS: [&str; 20] = [

@@ -8,9 +8,9 @@ use super::names::has_word;
 use super::probes::is_store;
 use super::repository::Repository;
 use super::sources::Sources;
-use crate::containers::compose::kind::ServiceKind;
-use crate::containers::compose::project::{Project, Service};
-use crate::containers::compose::purpose::{Purpose, names_dashboard};
+use crate::host::containers::compose::kind::ServiceKind;
+use crate::host::containers::compose::project::{Project, Service};
+use crate::host::containers::compose::purpose::{Purpose, names_dashboard};
 
 const CONSUMER_WORDS: [&str; 7] =
     ["consumer", "worker", "processor", "listener", "subscriber", "sink", "projector"];

@@ -5,7 +5,7 @@ use std::path::Path;
 use super::names::has_word;
 use super::repository::{read, stem};
 use super::{Draft, Subject};
-use crate::containers::compose::kind::ServiceKind;
+use crate::host::containers::compose::kind::ServiceKind;
 
 /// Only a suggestion, because a service that applies its own migrations would find them applied.
 pub(super) fn suggest_schema(draft: &mut Draft, subject: &Subject) {

@@ -27,8 +27,8 @@ use self::sources::Sources;
 pub(crate) use self::writer::Draft;
 use crate::checks::service::risks::Risk;
 use crate::checks::service::risks::policy::Consequence;
-use crate::containers::compose::project::{Project, Service};
-use crate::containers::compose::purpose::Purpose;
+use crate::host::containers::compose::project::{Project, Service};
+use crate::host::containers::compose::purpose::Purpose;
 
 /// Few teams would choose it, although it harms no event in a run.
 const UNWANTED_RISK: Risk = Risk::NoTimeout;

@@ -5,7 +5,7 @@ use reqwest::Url;
 
 use super::names::{has_word, is_credential, words};
 use super::{Draft, Subject};
-use crate::containers::compose::project::Service;
+use crate::host::containers::compose::project::Service;
 use crate::verdict::command::shell_quote;
 
 /// The file name and content of a script.

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::names::has_word;
-use crate::containers::compose::project::Project;
+use crate::host::containers::compose::project::Project;
 use crate::names::user_file::real_path;
 use crate::names::user_file::{self, FileKind};
 

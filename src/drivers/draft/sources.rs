@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::names::words;
 use super::repository::{Repository, SOURCE_EXTENSIONS, has_extension, read};
-use crate::containers::compose::project::Service;
+use crate::host::containers::compose::project::Service;
 use crate::names::user_file::real_path;
 
 /// A deeper folder with a service's name is more likely a package of another service.

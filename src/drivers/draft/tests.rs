@@ -7,7 +7,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::brokers::schemas::TopicSchemas;
+use crate::servers::brokers::schemas::TopicSchemas;
 use crate::suite::definition::template::fill;
 use crate::suite::loading::parse::parse_document;
 

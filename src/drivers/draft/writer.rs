@@ -1,6 +1,6 @@
 //! Writes the YAML and the comments of a drafted service file.
 
-use crate::containers::compose::project::Service;
+use crate::host::containers::compose::project::Service;
 use crate::suite::loading::notation::boolean;
 use crate::suite::loading::service_file::KIND;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::error::MessageError;
 use super::export::{Content, Message};
-use crate::run::feed::inputs::with_typical_values;
+use crate::run::unit::feed::inputs::with_typical_values;
 use crate::suite::definition::id_location::IdLocation;
 
 /// A sample may lack a place, because the types of event differ. A key that equals one of the ids

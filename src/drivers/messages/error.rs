@@ -6,8 +6,8 @@ use super::MAX_MESSAGE_BYTES;
 use super::export::Format;
 use super::export::error::ExportError;
 use super::export::event_id::MissingId;
-use crate::brokers::schemas::{Misfit, SchemaError};
 use crate::names::user_file::ReadProblem;
+use crate::servers::brokers::schemas::{Misfit, SchemaError};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum MessageError {

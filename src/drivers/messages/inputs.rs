@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use super::MessageOptions;
 use super::error::MessageError;
 use super::export::{Content, Format, Message};
-use crate::brokers::schemas::TopicSchemas;
 use crate::names::BrokerKind;
+use crate::run::worker::protocol::TOPICS_AND_SCHEMAS;
+use crate::servers::brokers::schemas::TopicSchemas;
 use crate::suite::definition::program::SampleMessage;
-use crate::workers::protocol::TOPICS_AND_SCHEMAS;
 
 impl MessageOptions<'_> {
     pub(super) fn read_setup(&self, notes: &mut Vec<String>) -> Result<Vec<Message>, MessageError> {

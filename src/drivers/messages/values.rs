@@ -3,8 +3,10 @@
 use super::MessageOptions;
 use super::error::MessageError;
 use super::export::{Content, Format, Message};
-use crate::brokers::schemas::{Annotation, Author, DecimalEncoding, DecimalString, MessageSchema};
-use crate::run::feed::inputs::with_typical_values;
+use crate::run::unit::feed::inputs::with_typical_values;
+use crate::servers::brokers::schemas::{
+    Annotation, Author, DecimalEncoding, DecimalString, MessageSchema,
+};
 use crate::suite::definition::template;
 
 impl MessageOptions<'_> {

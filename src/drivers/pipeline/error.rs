@@ -3,8 +3,8 @@
 use std::io;
 
 use super::pins_lock::LockError;
-use crate::env::EnvError;
-use crate::run::external::AccessError;
+use crate::host::env::EnvError;
+use crate::run::execute::external::AccessError;
 use crate::saved::EvidenceError;
 
 #[derive(Debug, thiserror::Error)]

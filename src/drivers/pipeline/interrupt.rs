@@ -7,9 +7,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::containers::cleanup::{CleanupScope, remove_dead_runs};
-use crate::containers::engine::DockerEngine;
 use crate::drivers::stderr;
+use crate::host::containers::cleanup::{CleanupScope, remove_dead_runs};
+use crate::host::containers::engine::DockerEngine;
 
 /// The reaction of a run that stops at the first signal.
 pub(super) const STOPPING: &str = "stopping units, removing servers, writing reports";

@@ -43,14 +43,14 @@ use self::stages::{PlanExtender, StageProgress, Staging};
 use super::planning::{RunnablePlan, secrets};
 use super::{Error, stderr};
 use crate::checks::format_count;
-use crate::containers::cleanup::{CleanupScope, remove_dead_runs};
-use crate::containers::engine::DockerEngine;
-use crate::containers::image::recipes_folder;
-use crate::env::EnvError;
-use crate::env::health::cpu_count;
-use crate::env::ports::PortAllocator;
-use crate::env::run_lock::RunLock;
-use crate::env::settings::ServerSettings;
+use crate::host::containers::cleanup::{CleanupScope, remove_dead_runs};
+use crate::host::containers::engine::DockerEngine;
+use crate::host::containers::image::recipes_folder;
+use crate::host::env::EnvError;
+use crate::host::env::health::cpu_count;
+use crate::host::env::ports::PortAllocator;
+use crate::host::env::run_lock::RunLock;
+use crate::host::env::settings::ServerSettings;
 use crate::plan::{Plan, Unit};
 use crate::reports::service::evidence::tests_only_services;
 use crate::reports::service::facts::ServiceFacts;
@@ -60,10 +60,10 @@ use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::{
     RunSetup, Shortcuts, StagePlanner, StageStatus, execute, first_failure_soonest, longest_first,
 };
-use crate::run::servers::BootSetup;
-use crate::run::subjects::service::{compose, network};
+use crate::run::service::{compose, network};
 use crate::saved;
 use crate::saved::parts::SavedRun;
+use crate::servers::pool::BootSetup;
 use crate::verdict::{RunRecord, RunReport};
 
 /// Runs one plan, judges it and writes its reports.
@@ -163,7 +163,7 @@ impl<'a> Runner<'a> {
             pins_lock::verify(engine, runnable, options.images, &run_lock.labels(), path).await?;
         }
         let boot = boot_setup(options, settings, &run_lock, engine.clone(), cancel.clone());
-        if let Some(warning) = crate::run::external::check_access(plan, &boot).await? {
+        if let Some(warning) = crate::run::execute::external::check_access(plan, &boot).await? {
             stderr::warn_once(&warning);
         }
 
@@ -356,7 +356,7 @@ fn describe_user_data(plan: &Plan) {
     if plan.units.iter().all(|unit| unit.services().next().is_none()) {
         return;
     }
-    let text = if crate::env::settings::keeps_rows_readable() {
+    let text = if crate::host::env::settings::keeps_rows_readable() {
         "the output directory holds your service's redacted logs, SQL without values, and all of \
          its rows and output messages, because ACKPROOF_READABLE_ROWS is set"
     } else {

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use super::baseline::BaselineReport;
-use crate::containers::image::ImageChoice;
-use crate::env::run_lock::Keep;
+use crate::host::containers::image::ImageChoice;
+use crate::host::env::run_lock::Keep;
 
 #[derive(Debug, Clone)]
 pub(crate) struct RunOptions {

@@ -13,8 +13,8 @@ use crate::reports::command_result::SUMMARY_SIGNATURE;
 use crate::reports::conformance::CONFORMANCE_FILE;
 use crate::reports::html::conformance::CONFORMANCE_PAGE;
 use crate::reports::{self, HTML_FILE, JSON_FILE, JUNIT_FILE, SUMMARY_FILE};
+use crate::run::worker::calls::CALL_WORKER_LOG;
 use crate::saved::{PLAN_FILE, RUN_FILE, read_json};
-use crate::workers::calls::CALL_WORKER_LOG;
 
 /// Bytes at the start of a document that are searched for its signature.
 const SIGNATURE_BYTES: u64 = 16 * 1024;

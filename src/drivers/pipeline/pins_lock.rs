@@ -7,21 +7,21 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::containers::content_hash::hash_server_files;
-use crate::containers::engine::DockerEngine;
-use crate::containers::image;
-use crate::containers::image::{ImageChoice, ResolvedImage};
 use crate::drivers::planning::RunnablePlan;
-use crate::env::EnvError;
-use crate::env::checkout::embedded;
+use crate::host::containers::content_hash::hash_server_files;
+use crate::host::containers::engine::DockerEngine;
+use crate::host::containers::image;
+use crate::host::containers::image::{ImageChoice, ResolvedImage};
+use crate::host::env::EnvError;
+use crate::host::env::checkout::embedded;
 use crate::names::user_file::{self, FileKind, ReadProblem};
 use crate::plan::{Plan, ServerKey};
 use crate::reports::write_atomically;
-use crate::run::servers::{NO_ADDRESSES, server_spec};
+use crate::run::worker::build::lock_files_hash;
+use crate::run::worker::releases::WorkerBuildError;
+use crate::run::worker::resolve::resolve_client_version;
+use crate::servers::pool::{NO_ADDRESSES, server_spec};
 use crate::suite::loading::parse::{DocumentError, parse_document};
-use crate::workers::build::lock_files_hash;
-use crate::workers::releases::WorkerBuildError;
-use crate::workers::resolve::resolve_client_version;
 
 /// The format version. Any other is rejected.
 const VERSION: u32 = 1;

@@ -5,13 +5,13 @@ use std::path::Path;
 
 use super::progress;
 use crate::drivers::stderr;
-use crate::effects::postgres::migrations;
-use crate::env::search_path::can_be_found;
+use crate::host::env::search_path::can_be_found;
+use crate::host::process::network::CannotClose;
 use crate::plan::Plan;
-use crate::process::network::CannotClose;
 use crate::run::ProgressSender;
-use crate::run::feed::inputs::{self, InputError};
-use crate::run::subjects::service::compose;
+use crate::run::service::compose;
+use crate::run::unit::feed::inputs::{self, InputError};
+use crate::servers::effects::postgres::migrations;
 use crate::suite::definition::program::{SamplesFileError, ServiceSpec, read_samples_file};
 
 #[derive(Debug, thiserror::Error)]

@@ -7,9 +7,9 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::containers::cleanup;
-use crate::env::run_lock::{is_unlocked, lock_path};
-use crate::wait::{self, PollOutcome};
+use crate::host::containers::cleanup;
+use crate::host::env::run_lock::{is_unlocked, lock_path};
+use crate::host::wait::{self, PollOutcome};
 
 /// The `argv[0]` that makes the executable act as a reaper.
 const NAME: &str = "ackproof-reaper";

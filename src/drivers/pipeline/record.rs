@@ -9,16 +9,16 @@ use parking_lot::Mutex;
 use super::error::RunError;
 use super::options::KnownDeviations;
 use super::{output_dir, previous_run};
-use crate::containers::engine::DockerEngine;
-use crate::env::health::cpu_count;
-use crate::env::run_lock::RunLock;
 use crate::evidence::secrets::redact;
+use crate::host::containers::engine::DockerEngine;
+use crate::host::env::health::cpu_count;
+use crate::host::env::run_lock::RunLock;
+use crate::host::wait::millis;
 use crate::reports::service::facts::ServiceFacts;
 use crate::run::execute::ExecutedRun;
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::saved::RUN_VERSION;
 use crate::verdict::{Host, RunRecord};
-use crate::wait::millis;
 
 /// The record of a run that starts now.
 pub(crate) fn start(lock: &RunLock, command: Vec<String>, known: KnownDeviations) -> RunRecord {

@@ -3,8 +3,8 @@
 
 use super::reaper::Reaper;
 use crate::drivers::Error;
-use crate::env::run_lock::{Keep, RunLock};
-use crate::run::servers::kept::KeptServers;
+use crate::host::env::run_lock::{Keep, RunLock};
+use crate::servers::pool::kept::KeptServers;
 
 pub(crate) struct ServerKeeper {
     pub(in crate::drivers) servers: KeptServers,

@@ -19,11 +19,11 @@ use super::{
 };
 use crate::drivers::planning::RunnablePlan;
 use crate::drivers::{Error, stderr};
-use crate::env::health::cpu_count;
-use crate::env::run_lock::RunLock;
-use crate::env::settings::ServerSettings;
 use crate::evidence::History;
 use crate::evidence::source::HistorySource;
+use crate::host::env::health::cpu_count;
+use crate::host::env::run_lock::RunLock;
+use crate::host::env::settings::ServerSettings;
 use crate::names::Cause;
 use crate::names::identity::Suffix;
 use crate::plan::{Plan, Unit};

@@ -6,9 +6,9 @@ use std::path::Path;
 
 use super::{Runner, output_dir};
 use crate::checks::service::StateSpec;
-use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::source::{HistoryFiles, HistorySource};
+use crate::host::env::EnvError;
 use crate::names::Outcome;
 use crate::names::identity::{Suffix, UnitId};
 use crate::plan::{Cell, Plan, Unit};

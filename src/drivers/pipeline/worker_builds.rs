@@ -8,13 +8,13 @@ use tokio::sync::watch;
 
 use super::progress;
 use crate::drivers::planning::RunnablePlan;
-use crate::env::EnvError;
+use crate::host::env::EnvError;
+use crate::host::wait::millis;
 use crate::reports::progress::ProgressEvent;
 use crate::run::ProgressSender;
 use crate::run::execute::ReadyWorker;
+use crate::run::worker::build;
 use crate::suite::definition::manifest::WorkerManifest;
-use crate::wait::millis;
-use crate::workers::build;
 
 /// Returns each worker or its build error, by manifest name.
 pub(super) async fn build_all(

@@ -5,17 +5,17 @@ use std::io;
 use std::path::Path;
 
 use super::pin::is_of_broker;
-use crate::brokers::external::ClusterSession;
-use crate::brokers::external::cluster_file::ClusterFile;
-use crate::brokers::external::error::ClusterError;
-use crate::brokers::kafka::offered::find_lack;
 use crate::drivers::{Error, stderr};
-use crate::env::ports::PortAllocator;
-use crate::env::settings::ServerSettings;
+use crate::host::env::ports::PortAllocator;
+use crate::host::env::settings::ServerSettings;
 use crate::names::BrokerKind;
 use crate::plan::Plan;
 use crate::plan::external::groups::{GroupNeeds, mark_lacks};
 use crate::plan::external::{self, BrokerSettings};
+use crate::servers::brokers::external::ClusterSession;
+use crate::servers::brokers::external::cluster_file::ClusterFile;
+use crate::servers::brokers::external::error::ClusterError;
+use crate::servers::brokers::kafka::offered::find_lack;
 use crate::suite::loading::problem::{Problem, ProblemDetails};
 use crate::suite::validation::rule::Rule;
 

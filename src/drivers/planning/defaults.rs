@@ -7,7 +7,7 @@ use super::{RunnablePlan, pin, worker_dirs};
 use crate::checks::spec::FaultSpec;
 use crate::drivers::pipeline::pins_lock;
 use crate::drivers::{planning, stderr};
-use crate::env::checkout;
+use crate::host::env::checkout;
 use crate::names::{BrokerKind, ServerKind};
 use crate::plan::conformance::ConformanceProfile;
 use crate::plan::{Plan, Request};

@@ -22,7 +22,7 @@ use jiff::tz::TimeZone;
 
 use self::worker_dirs::{WORKERS_DIR, WorkerManifests, load_manifest, manifest_paths};
 use super::stderr;
-use crate::env::checkout;
+use crate::host::env::checkout;
 use crate::plan::{self, Plan, Request, Unit};
 use crate::suite::definition::client_libraries::ClientLibraries;
 use crate::suite::definition::manifest::WorkerManifest;

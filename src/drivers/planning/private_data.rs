@@ -7,12 +7,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use crate::checks::completion::limits::ERROR_WORDS;
-use crate::effects::postgres::migrations;
-use crate::env::dotenv;
-use crate::env::round::PerRound;
-use crate::env::settings::keeps_rows_readable;
 use crate::evidence::secrets;
+use crate::host::env::dotenv;
+use crate::host::env::round::PerRound;
+use crate::host::env::settings::keeps_rows_readable;
 use crate::plan::Plan;
+use crate::servers::effects::postgres::migrations;
 use crate::suite::definition::program::{SampleMessage, ServiceSpec, read_samples_file};
 
 /// The runner looks for these in a service's log, besides the words of errors.

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 
-use crate::env::checkout::{self, embedded};
-use crate::env::settings;
+use crate::host::env::checkout::{self, embedded};
+use crate::host::env::settings;
 use crate::names::BrokerKind;
 use crate::suite::definition::manifest::{self, WorkerManifest};
 use crate::suite::loading::problem::ProblemDetails;

@@ -23,8 +23,8 @@ use crate::names::interaction::Operation::{
 };
 use crate::names::interaction::{Dependency, Interaction, Operation, tcp};
 use crate::plan::share_groups::SHORT_LOCK_MS;
-use crate::run::admission::fixed_port;
-use crate::run::subjects::service::consumption::has_group;
+use crate::run::execute::admission::fixed_port;
+use crate::run::service::consumption::has_group;
 
 /// A longer timeout is outlasted only if `--outage` is as long.
 const LONGEST_DEFAULT_TIMEOUT_S: u16 = 20;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::behaviour::Behaviour;
 use super::description::Service;
 use crate::plan::Plan;
-use crate::run::admission::is_declared_to_run_alone;
+use crate::run::execute::admission::is_declared_to_run_alone;
 
 /// With fewer, the user has probably selected them.
 const MANY_SCENARIOS: usize = 20;

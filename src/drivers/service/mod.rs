@@ -57,7 +57,7 @@ use crate::plan::trial::{FAULT_FREE, Trial};
 use crate::plan::{Cell, Plan, Unit};
 use crate::reports::service::comparison::needs_both_versions;
 use crate::run::execute::Shortcuts;
-use crate::run::subjects::service::{compose, start_times};
+use crate::run::service::{compose, start_times};
 use crate::suite::{Problem, read_text};
 
 #[derive(Debug, Clone)]

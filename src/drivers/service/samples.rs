@@ -8,7 +8,7 @@ use std::{fs, io};
 use super::error::PlanError;
 use crate::drivers::generated::scenario::KEYS;
 use crate::drivers::generated::{prepare_directory, samples_file_name, yaml};
-use crate::env::private_files;
+use crate::host::env::private_files;
 use crate::suite::definition::program::{SampleMessage, ServiceSpec, sample_for_event};
 use crate::suite::definition::template;
 

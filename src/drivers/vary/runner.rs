@@ -16,7 +16,7 @@ use crate::drivers::pipeline::options::{ProgressOutput, RunOptions};
 use crate::drivers::pipeline::session::{FinishedCell, Session};
 use crate::drivers::pipeline::{output_dir, progress};
 use crate::drivers::{Error, generated, render_problems, stderr};
-use crate::env::health::cpu_count;
+use crate::host::env::health::cpu_count;
 use crate::plan::{Plan, Unit};
 use crate::suite::Problem;
 

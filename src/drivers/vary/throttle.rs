@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
 
-use crate::env::health;
-use crate::wait;
+use crate::host::env::health;
+use crate::host::wait;
 
 /// The idle time that admits one more run, in clock ticks of 10 ms.
 const IDLE_TICKS_PER_RUN: u64 = 3;

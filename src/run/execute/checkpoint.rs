@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::run::servers::Server;
+use crate::servers::pool::Server;
 use crate::verdict::{ServerRun, UnitRun};
 
 /// The progress of a run so far.

@@ -8,11 +8,11 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::SharedState;
+use crate::host::wait;
 use crate::plan::{LeaseKind, ServerKey, Unit};
 use crate::run::script::servers::cohort::{Cohort, Member};
 use crate::run::script::servers::injector::CohortInjector;
-use crate::run::servers::{ClassifiedError, Server, interrupted};
-use crate::wait;
+use crate::servers::pool::{ClassifiedError, Server, interrupted};
 
 /// Lets units that are submitted together share a cohort. One that comes later only costs time.
 const LINGER: Duration = Duration::from_millis(200);

@@ -5,7 +5,7 @@
 //! unit, even if the driver has only predicted it and not planned it yet. That is a head start.
 //!
 //! The early attempt counts as the unit's run if an identical unit is planned, and the fault-free
-//! runs show nothing that it needed to know at its start (see `run::references`). Otherwise its
+//! runs show nothing that it needed to know at its start (see `run::unit::references`). Otherwise its
 //! history and logs are deleted. Whether it passed or failed has no part in that decision.
 
 use std::collections::BTreeMap;
@@ -21,11 +21,12 @@ use tokio::task::JoinHandle;
 
 use super::unit_task::{Recorded, Start};
 use super::{SharedState, parking};
+use crate::host::wait;
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
-use crate::run::references::{self, Status};
-use crate::run::{ProgressSender, admission};
-use crate::wait;
+use crate::run::ProgressSender;
+use crate::run::execute::admission;
+use crate::run::unit::references::{self, Status};
 
 /// A value that comes from the clock, in whole seconds, must differ between the fault-free runs.
 /// The delay begins after the first run's first write.

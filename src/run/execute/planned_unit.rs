@@ -9,9 +9,9 @@ use super::unit_task::{Recorded, Start};
 use super::{NextAction, SharedState, head_start, parking};
 use crate::plan::Unit;
 use crate::reports::progress::{ProgressEvent, UnitEnding};
-use crate::run::admission::AdmissionGuard;
-use crate::run::references::Status;
-use crate::run::servers::ServerReservation;
+use crate::run::execute::admission::AdmissionGuard;
+use crate::run::unit::references::Status;
+use crate::servers::pool::ServerReservation;
 use crate::verdict::UnitRun;
 
 /// Runs the unit that is at `index` among the `total` units planned so far.

@@ -11,11 +11,11 @@ use tokio::sync::{RwLock, Semaphore};
 
 use super::checkpoint::Checkpoint;
 use super::{RunSetup, SharedState, create_folder, planned_unit, shut_down};
-use crate::containers::server_logs::ServerLogs;
-use crate::env::EnvError;
+use crate::host::containers::server_logs::ServerLogs;
+use crate::host::env::EnvError;
 use crate::plan::{LeaseKind, Unit};
 use crate::run::ProgressSender;
-use crate::run::servers::{Lease, ServerPool};
+use crate::servers::pool::{Lease, ServerPool};
 
 /// An idle server takes memory and some CPU time, but booting it again takes much more.
 const MAX_IDLE_TIME: Duration = Duration::from_secs(90);

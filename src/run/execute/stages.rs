@@ -11,10 +11,10 @@ use tokio::task::JoinSet;
 
 use super::checkpoint::Checkpoint;
 use super::{SharedState, Shortcuts, head_start, planned_unit, pooled_leases};
-use crate::env::EnvError;
+use crate::host::env::EnvError;
+use crate::host::wait;
 use crate::plan::Unit;
-use crate::run::references::Status;
-use crate::wait;
+use crate::run::unit::references::Status;
 
 /// The planner is asked this often while no unit ends, so that it can react to one that hangs.
 const PLANNING_INTERVAL: Duration = Duration::from_secs(5);

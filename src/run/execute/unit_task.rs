@@ -19,35 +19,36 @@ use super::checkpoint::longest_waits;
 use super::cohorts::Membership;
 use super::head_start::HeadStart;
 use super::{SharedState, create_folder};
-use crate::brokers::{Broker, UnitNames};
 use crate::checks::spec::script::Script;
-use crate::containers::compose::sandbox::Sandbox;
-use crate::effects::postgres::replication::logical_server;
-use crate::effects::postgres::source;
-use crate::env::{EnvError, health};
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, HISTORY_VERSION};
 use crate::evidence::hashing::sha256_of_file;
+use crate::host::containers::compose::sandbox::Sandbox;
+use crate::host::env::{EnvError, health};
+use crate::host::wait::{Deadline, micros, millis};
 use crate::names::Cause;
 use crate::plan::{LeaseKind, Unit};
 use crate::reports::progress::{ProgressEvent, UnitEnding};
-use crate::run::context::{UnitContext, WorkerBuild};
-use crate::run::proxies::UnitProxies;
+use crate::run::ProgressSender;
+use crate::run::execute::admission;
+use crate::run::faults::triggers::chaos;
 use crate::run::script::ScriptUnit;
 use crate::run::script::pool::WorkerKey;
 use crate::run::script::servers::ScriptServers;
 use crate::run::script::servers::cohort::Member;
-use crate::run::servers::{ClassifiedError, Server};
-use crate::run::subjects::service::compose::ComposeUnit;
-use crate::run::subjects::service::{provision, redriver};
-use crate::run::subjects::worker::messages;
-use crate::run::triggers::chaos;
-use crate::run::{
-    ProgressSender, admission, feed, reads, references, runtime, user_data, workload,
-};
+use crate::run::service::compose::ComposeUnit;
+use crate::run::service::user_data;
+use crate::run::service::{provision, redriver};
+use crate::run::unit::context::{UnitContext, WorkerBuild};
+use crate::run::unit::proxies::UnitProxies;
+use crate::run::unit::{feed, reads, references, runtime, workload};
+use crate::run::worker::live::WorkerMessage;
+use crate::run::worker::subject::messages;
+use crate::servers::brokers::{Broker, UnitNames};
+use crate::servers::effects::postgres::replication::logical_server;
+use crate::servers::effects::postgres::source;
+use crate::servers::pool::{ClassifiedError, Server};
 use crate::verdict::UnitRun;
-use crate::wait::{Deadline, micros, millis};
-use crate::workers::live::WorkerMessage;
 
 /// How a unit came to start.
 pub(super) enum Start {

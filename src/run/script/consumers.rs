@@ -11,7 +11,7 @@ use super::steps::thread_number;
 use crate::checks::spec::script::{Action, Step};
 use crate::evidence::event::script::Delivery;
 use crate::names::BrokerKind;
-use crate::workers::calls::{Arguments, ConsumerArguments, DeadLetterPolicy};
+use crate::run::worker::calls::{Arguments, ConsumerArguments, DeadLetterPolicy};
 
 const DEFAULT_RETRY_DELAY_MS: u32 = 100;
 

@@ -9,10 +9,10 @@ use super::producer::REOPEN_INTERVAL;
 use super::session::{Halt, Session};
 use super::timeouts::{Timeouts, discovery_interval};
 use crate::checks::spec::script::{Action, Step};
-use crate::env::EnvError;
 use crate::evidence::event::script::{Delivery, ScriptRecord};
+use crate::host::env::EnvError;
+use crate::host::wait;
 use crate::names::BrokerKind;
-use crate::wait;
 
 /// The broker can reject a consumer until it has noticed that the previous one has gone.
 const OPEN_ATTEMPTS: u32 = 4;

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use super::session::Session;
 use crate::evidence::event::Event;
-use crate::process::cpu::TreeSampler;
-use crate::wait;
+use crate::host::process::cpu::TreeSampler;
+use crate::host::wait;
 
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 const MIN_RECORDED: Duration = Duration::from_millis(50);

@@ -28,30 +28,30 @@ use self::pool::{CallWorker, WorkerPool};
 use self::servers::ScriptServers;
 use self::session::{Halt, Session, Shared};
 use self::traffic::Traffic;
-use super::hello::PlannedClient;
-use super::servers::{ClassifiedError, Server};
-use crate::brokers::UnitNames;
+use super::worker::hello::PlannedClient;
 use crate::checks::Pin;
 use crate::checks::spec::script::{Script, topic_name};
 use crate::evidence::Recorder;
 use crate::evidence::event::Event;
 use crate::names::Role;
 use crate::plan::Unit;
+use crate::servers::brokers::UnitNames;
+use crate::servers::pool::{ClassifiedError, Server};
 
 /// A unit with a script, and what it runs on.
-pub(super) struct ScriptUnit<'a> {
-    pub(super) unit: &'a Unit,
-    pub(super) script: &'a Script,
-    pub(super) server: &'a Server,
-    pub(super) servers: &'a ScriptServers<'a>,
-    pub(super) names: UnitNames,
+pub(crate) struct ScriptUnit<'a> {
+    pub(crate) unit: &'a Unit,
+    pub(crate) script: &'a Script,
+    pub(crate) server: &'a Server,
+    pub(crate) servers: &'a ScriptServers<'a>,
+    pub(crate) names: UnitNames,
     /// The capabilities that the worker's manifest lists for the broker.
-    pub(super) capabilities: &'a BTreeSet<String>,
-    pub(super) recorder: &'a Recorder,
+    pub(crate) capabilities: &'a BTreeSet<String>,
+    pub(crate) recorder: &'a Recorder,
 }
 
 impl ScriptUnit<'_> {
-    pub(super) async fn run(
+    pub(crate) async fn run(
         &self,
         worker: CallWorker,
         pool: &WorkerPool,

@@ -7,9 +7,9 @@ use super::session::Session;
 use super::state::{Party, State};
 use super::timeouts::duration_option;
 use crate::checks::spec::script::{Action, Step};
+use crate::host::wait;
 use crate::names::BrokerKind;
-use crate::wait;
-use crate::workers::calls::Arguments;
+use crate::run::worker::calls::Arguments;
 
 /// Consumers receive in rounds of this length, because each must poll for a rebalance to finish.
 pub(super) const ROUND_MS: u32 = 250;

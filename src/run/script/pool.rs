@@ -10,16 +10,16 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 use tokio::sync::{Mutex as AsyncMutex, Semaphore, watch};
 
-use crate::env::EnvError;
-use crate::env::health::cpu_count;
 use crate::evidence::event::{Exit, Process};
+use crate::host::env::EnvError;
+use crate::host::env::health::cpu_count;
+use crate::host::process::spawner::{ProcessSpec, Spawner};
 use crate::names::{BrokerKind, Cause};
-use crate::process::spawner::{ProcessSpec, Spawner};
-use crate::run::hello::Hello;
-use crate::run::servers::ClassifiedError;
-use crate::workers::calls::{CALL_WORKER_LOG, Reply, Request};
-use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
-use crate::workers::protocol::{BrokerAddress, FromWorker};
+use crate::run::worker::calls::{CALL_WORKER_LOG, Reply, Request};
+use crate::run::worker::hello::Hello;
+use crate::run::worker::live::{LiveWorker, OutputConfig, WorkerMessage};
+use crate::run::worker::protocol::{BrokerAddress, FromWorker};
+use crate::servers::pool::ClassifiedError;
 
 const HELLO_TIMEOUT: Duration = Duration::from_secs(90);
 /// A worker that never sends `hello` must not hold up the others.
@@ -29,13 +29,13 @@ const MAX_IDLE_PER_CPU: usize = 12;
 
 /// Workers are interchangeable if these are equal.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::run) struct WorkerKey {
-    pub(in crate::run) manifest: String,
-    pub(in crate::run) broker: BrokerKind,
-    pub(in crate::run) broker_url: String,
+pub(crate) struct WorkerKey {
+    pub(crate) manifest: String,
+    pub(crate) broker: BrokerKind,
+    pub(crate) broker_url: String,
 }
 
-pub(in crate::run) struct WorkerPool {
+pub(crate) struct WorkerPool {
     spawner: Spawner,
     run_id: String,
     logs: PathBuf,
@@ -48,7 +48,7 @@ pub(in crate::run) struct WorkerPool {
 }
 
 impl WorkerPool {
-    pub(in crate::run) fn new(spawner: Spawner, run_id: &str, logs: PathBuf) -> Self {
+    pub(crate) fn new(spawner: Spawner, run_id: &str, logs: PathBuf) -> Self {
         let run_id = run_id.to_owned();
         Self {
             spawner,
@@ -62,7 +62,7 @@ impl WorkerPool {
     }
 
     /// Takes an idle worker, or starts one.
-    pub(in crate::run) async fn take(
+    pub(crate) async fn take(
         &self,
         key: WorkerKey,
         program: &ProcessSpec,
@@ -96,12 +96,12 @@ impl WorkerPool {
     }
 
     /// Kills the other idle workers.
-    pub(in crate::run) fn retain(&self, keep: impl Fn(&WorkerKey) -> bool) {
+    pub(crate) fn retain(&self, keep: impl Fn(&WorkerKey) -> bool) {
         self.idle.lock().retain(|worker| keep(&worker.key));
     }
 
     /// Kills the idle workers, and waits until every worker's process tree is gone.
-    pub(in crate::run) async fn shut_down(&self) {
+    pub(crate) async fn shut_down(&self) {
         self.retain(|_| false);
         self.live_trees.closed().await;
     }
@@ -174,7 +174,7 @@ impl WorkerProcess {
 }
 
 /// A worker process that has been told to serve calls.
-pub(in crate::run) struct CallWorker {
+pub(crate) struct CallWorker {
     key: WorkerKey,
     hello: Hello,
     process: WorkerProcess,

@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use super::session::Session;
 use super::steps::{length_of, thread_number};
 use crate::checks::spec::script::{Action, Shape, Step};
-use crate::run::workload;
-use crate::wait;
-use crate::workers::calls::{Arguments, SendItem};
+use crate::host::wait;
+use crate::run::unit::workload;
+use crate::run::worker::calls::{Arguments, SendItem};
 
 /// A paced `send` makes its calls at least this far apart.
 const PACE_INTERVAL: Duration = Duration::from_millis(10);

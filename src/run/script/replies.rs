@@ -5,12 +5,12 @@ use super::session::{Halt, Session};
 use super::state::{Party, RunningCall};
 use crate::checks::spec::kill::SIGKILL;
 use crate::checks::spec::script::Action;
-use crate::env::EnvError;
 use crate::evidence::event::script::{AssignmentChange, Delivery, ScriptRecord};
 use crate::evidence::event::{Event, Exit};
+use crate::host::env::EnvError;
 use crate::names::{CallOutcome, Cause, Properties};
-use crate::run::servers::ClassifiedError;
-use crate::workers::calls::Reply;
+use crate::run::worker::calls::Reply;
+use crate::servers::pool::ClassifiedError;
 
 impl Session<'_> {
     /// Returns only if the script cannot continue.

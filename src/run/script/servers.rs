@@ -17,23 +17,23 @@ use tokio::sync::Mutex;
 use self::cohort::Member;
 use self::injector::cluster_error;
 use self::topics::StableLog;
-use crate::brokers::kafka::leadership::{LeaderEpochs, Leadership, Topics};
-use crate::brokers::{Broker, UnitNames};
 use crate::checks::spec::admin::AdminAction;
 use crate::checks::spec::script::{Action, Script, Step};
-use crate::env::EnvError;
 use crate::evidence::Recorder;
+use crate::host::env::EnvError;
+use crate::host::wait;
 use crate::names::{BrokerKind, Cause, TopicRole};
 use crate::plan::server_steps::ServerWideStep;
 use crate::plan::{LeaseKind, Unit};
-use crate::run::reads;
-use crate::run::servers::{ClassifiedError, Server};
-use crate::wait;
+use crate::run::unit::reads;
+use crate::servers::brokers::kafka::leadership::{LeaderEpochs, Leadership, Topics};
+use crate::servers::brokers::{Broker, UnitNames};
+use crate::servers::pool::{ClassifiedError, Server};
 
 /// Runs a server step when it is polled. Its output says why the step is not confirmed.
 type Injection<'a> = BoxFuture<'a, Option<String>>;
 
-pub(in crate::run) struct ScriptServers<'a> {
+pub(crate) struct ScriptServers<'a> {
     unit: &'a Unit,
     script: &'a Script,
     server: &'a Server,
@@ -51,7 +51,7 @@ pub(in crate::run) struct ScriptServers<'a> {
 }
 
 impl<'a> ScriptServers<'a> {
-    pub(in crate::run) fn new(
+    pub(crate) fn new(
         unit: &'a Unit,
         script: &'a Script,
         server: &'a Server,

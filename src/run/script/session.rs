@@ -11,13 +11,13 @@ use super::faults::RequestFaults;
 use super::pool::CallWorker;
 use super::state::{RunningCall, State};
 use crate::checks::spec::script::Action;
-use crate::env::EnvError;
 use crate::evidence::event::Event;
 use crate::evidence::event::script::{Invocation, ScriptRecord};
 use crate::evidence::secrets::resolve_references;
+use crate::host::env::EnvError;
 use crate::names::Properties;
-use crate::run::servers::ClassifiedError;
-use crate::workers::calls::{Arguments, Request};
+use crate::run::worker::calls::{Arguments, Request};
+use crate::servers::pool::ClassifiedError;
 
 /// Waiting this long for the response to a ping costs less than a new worker.
 const LAST_PONG_TIMEOUT: Duration = Duration::from_secs(2);

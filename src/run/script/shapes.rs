@@ -8,14 +8,14 @@ use crate::checks::spec::script::Shape;
 use crate::evidence::event::PlannedEvent;
 use crate::evidence::hashing::sha256_of;
 use crate::names::Properties;
-use crate::workers::protocol::WorkItem;
+use crate::run::worker::protocol::WorkItem;
 
 const SHORT_HEADERS: u32 = 20;
 /// Its length takes more than one byte in both protocols.
 const LONG_HEADER_BYTES: usize = 300;
 
 /// Changes the nth event, whose payload has this size.
-pub(in crate::run) fn apply(
+pub(crate) fn apply(
     shape: Shape,
     ordinal: u32,
     size: usize,

@@ -9,7 +9,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use super::session::Session;
 use super::timeouts::publish_timeout;
 use crate::checks::spec::script::{Action, Step};
-use crate::wait;
+use crate::host::wait;
 
 /// Enough for a producer to send its last batch by itself.
 const BATCH_TIMEOUT: Duration = Duration::from_secs(2);

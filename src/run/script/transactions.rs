@@ -4,7 +4,7 @@
 use super::session::Session;
 use super::state::Transaction;
 use crate::checks::spec::script::{Action, Step};
-use crate::workers::calls::Arguments;
+use crate::run::worker::calls::Arguments;
 
 /// A producer that cannot begin has had a fatal error, so the second attempt is a new producer's.
 const BEGIN_ATTEMPTS: u32 = 2;

@@ -6,8 +6,8 @@ use super::hang_timer::{PROBE_INTERVAL, Probe};
 use super::session::{Halt, Session};
 use super::timeouts::Timeouts;
 use crate::evidence::event::script::ScriptRecord;
-use crate::wait;
-use crate::workers::calls::Request;
+use crate::host::wait;
+use crate::run::worker::calls::Request;
 
 impl Session<'_> {
     /// Returns only after a hang.

@@ -102,12 +102,12 @@ pub const CONFINED_LIBRARIES: &[(&str, &[&str])] = &[
     ("quick_junit", &["src/reports/junit.rs"]),
     ("indicatif", &["src/reports/progress.rs", "src/reports/progress/tests.rs"]),
     ("maud", &["src/reports/html/"]),
-    ("sqlx", &["src/effects/postgres/", "src/stores/mysql/"]),
-    ("redis", &["src/stores/"]),
-    ("testcontainers", &["src/containers/"]),
-    ("bollard", &["src/containers/", "src/env/docker", "src/process/container"]),
-    ("hyper", &["src/effects/http/"]),
-    ("rdkafka", &["src/brokers/kafka"]),
+    ("sqlx", &["src/servers/effects/postgres/", "src/servers/stores/mysql/"]),
+    ("redis", &["src/servers/stores/"]),
+    ("testcontainers", &["src/host/containers/"]),
+    ("bollard", &["src/host/containers/", "src/host/env/docker", "src/host/process/container"]),
+    ("hyper", &["src/servers/effects/http/"]),
+    ("rdkafka", &["src/servers/brokers/kafka"]),
 ];
 
 pub const MAX_FILE_LINES: usize = 500;

@@ -17,7 +17,7 @@ use self::shape::Shape;
 use super::names::words;
 use super::repository::{SOURCE_EXTENSIONS, has_extension, read, stem};
 use super::{Subject, prefer};
-use crate::brokers::schemas::{TopicSchemas, linked_schema};
+use crate::servers::brokers::schemas::{TopicSchemas, linked_schema};
 
 /// Bounds the time that a repository full of schemas takes.
 const MAX_FILES: usize = 500;

@@ -6,7 +6,7 @@ use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 
 use super::shape::{Expansion, Shape, TIMESTAMP};
 use super::{Encoding, MessageType, Usage};
-use crate::brokers::schemas::compile_protobuf;
+use crate::servers::brokers::schemas::compile_protobuf;
 
 pub(super) fn message_types(file: &Path) -> Vec<MessageType> {
     let Ok(descriptor) = compile_protobuf(file, &[]) else { return Vec::new() };

@@ -14,10 +14,10 @@ use crate::drivers::generated::Workspace;
 use crate::drivers::generated::scenario::{PRODUCER, Scenario};
 use crate::drivers::pipeline::options::OnFailure;
 use crate::drivers::planning::{RunnablePlan, pin};
-use crate::effects::postgres::migrations::paths_in;
 use crate::plan::trial::{FAULT_FREE, Renewed, Trial};
 use crate::plan::{Cell, Plan, Unit};
 use crate::reports::service::comparison::needs_both_versions;
+use crate::servers::effects::postgres::migrations::paths_in;
 use crate::suite::definition::deployment::Deployment;
 use crate::suite::definition::program::ServiceSpec;
 

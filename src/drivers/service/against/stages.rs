@@ -13,7 +13,7 @@ use crate::drivers::service::exploration::Exploration;
 use crate::names::Outcome;
 use crate::plan::trial::{FAULT_FREE, Renewed, Trial};
 use crate::plan::{Cell, Plan};
-use crate::run::admission::fixed_port;
+use crate::run::execute::admission::fixed_port;
 use crate::verdict::against::{Comparer, combine, may_be_regression};
 use crate::verdict::{CellReport, fault_free};
 

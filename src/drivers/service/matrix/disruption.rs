@@ -1,7 +1,7 @@
 //! The two axes of the matrix that are the same for every service.
 //!
 //! To add a disruption, describe it here, list it in `ALL`, and say in `equivalence` where it runs
-//! by default. A new action also needs `checks::spec::interaction` and `faults::interaction`.
+//! by default. A new action also needs `checks::spec::interaction` and `run::faults::interaction`.
 
 use crate::checks::spec::interaction::{Action, InteractionFault, RequestError};
 use crate::checks::spec::outage::Interruption;

@@ -236,8 +236,8 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::ABORT_INTERVAL;
-    use crate::brokers::kafka::server_spec;
-    use crate::containers::spec::ServerAddresses;
+    use crate::host::containers::spec::ServerAddresses;
+    use crate::servers::brokers::kafka::server_spec;
 
     #[test]
     fn the_abort_interval_outlasts_the_session_of_a_killed_broker() {

@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::checks::spec::kill::SIGKILL;
-use crate::effects::payment_provider::{FirstChargeFaults, PaymentProvider};
-use crate::effects::postgres::replication::logical_server;
-use crate::env::EnvError;
 use crate::evidence::Recorder;
+use crate::host::env::EnvError;
 use crate::plan::{LeaseKind, Unit};
-use crate::run::context::{UnitContext, WorkerBuild};
+use crate::run::execute::admission;
 use crate::run::execute::{RunSetup, SharedState};
-use crate::run::subjects::service::state_dir;
-use crate::run::{activity, admission, workload};
+use crate::run::service::state_dir;
+use crate::run::unit::context::{UnitContext, WorkerBuild};
+use crate::run::unit::{activity, workload};
+use crate::servers::effects::payment_provider::{FirstChargeFaults, PaymentProvider};
+use crate::servers::effects::postgres::replication::logical_server;
 use crate::suite::definition::handler::EventSelector;
 
 /// The built workers that a unit needs, by manifest name.

@@ -7,7 +7,7 @@ use crate::checks::spec::interaction::{Action, RequestFault};
 use crate::checks::spec::script::Step;
 use crate::evidence::event::script::ScriptRecord;
 use crate::names::{BrokerKind, serialized_name};
-use crate::proxy::ProxyAction;
+use crate::servers::proxy::ProxyAction;
 use crate::wire::catalog::{self, ErrorKind};
 use crate::wire::operation::Exchange;
 use crate::wire::{Frame, possible_error};

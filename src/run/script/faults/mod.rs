@@ -17,12 +17,12 @@ use crate::checks::spec::script::Step;
 use crate::evidence::Recorder;
 use crate::evidence::event::Event;
 use crate::evidence::event::script::ScriptRecord;
+use crate::host::wait;
 use crate::names::interaction::Operation;
 use crate::names::{BrokerKind, Properties};
-use crate::proxy::{
+use crate::servers::proxy::{
     ConnectionScope, FrameInjection, NetworkCondition, ProxyAction, UnitConnections,
 };
-use crate::wait;
 use crate::wire::Frame;
 use crate::wire::operation::{Meaning, Side, Status};
 

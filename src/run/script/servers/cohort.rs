@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
-use crate::env::EnvError;
 use crate::evidence::Recorder;
 use crate::evidence::event::Event;
+use crate::host::env::EnvError;
 use crate::plan::server_steps::ServerWideStep;
 
-pub(in crate::run) struct Cohort {
-    pub(in crate::run) steps: Vec<ServerWideStep>,
+pub(crate) struct Cohort {
+    pub(crate) steps: Vec<ServerWideStep>,
     state: watch::Sender<State>,
 }
 
@@ -45,12 +45,12 @@ impl State {
 }
 
 impl Cohort {
-    pub(in crate::run) fn new(steps: Vec<ServerWideStep>) -> Arc<Self> {
+    pub(crate) fn new(steps: Vec<ServerWideStep>) -> Arc<Self> {
         Arc::new(Self { steps, state: watch::Sender::default() })
     }
 
     /// `None` if the cohort is closed or full.
-    pub(in crate::run) fn join(self: &Arc<Self>, id: usize, capacity: usize) -> Option<Member> {
+    pub(crate) fn join(self: &Arc<Self>, id: usize, capacity: usize) -> Option<Member> {
         let has_joined = self.state.send_if_modified(|state| {
             let has_room = !state.is_closed && state.members.len() < capacity;
             if has_room {
@@ -62,7 +62,7 @@ impl Cohort {
     }
 
     /// Admits no more members, and returns their number.
-    pub(in crate::run) fn close(&self) -> usize {
+    pub(crate) fn close(&self) -> usize {
         self.state.send_modify(|state| state.is_closed = true);
         self.state.borrow().members.len()
     }
@@ -78,7 +78,7 @@ impl Cohort {
             .await;
     }
 
-    pub(in crate::run) async fn wait_until_empty(&self) {
+    pub(crate) async fn wait_until_empty(&self) {
         self.wait_for(|state| state.members.is_empty()).await;
     }
 
@@ -122,7 +122,7 @@ impl Cohort {
 }
 
 /// A script's place in a cohort, which it leaves when this is dropped.
-pub(in crate::run) struct Member {
+pub(crate) struct Member {
     pub(super) cohort: Arc<Cohort>,
     id: usize,
 }

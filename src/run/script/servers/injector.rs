@@ -3,17 +3,17 @@
 use std::time::{Duration, Instant};
 
 use super::cohort::Cohort;
-use crate::brokers::BrokerError;
-use crate::brokers::kafka::leadership::{Leadership, Topics};
 use crate::checks::spec::restart::ShutdownMode;
-use crate::env::EnvError;
 use crate::evidence::event::{Event, FaultStage, FaultStep};
-use crate::faults::downtime::{Outage, READY_TIMEOUT, StageLog, record_version};
-use crate::faults::target::{ProbeError, ServerControl};
+use crate::host::env::EnvError;
+use crate::host::wait;
 use crate::plan::server_steps::ServerWideStep;
-use crate::run::servers::Server;
+use crate::run::faults::downtime::{Outage, READY_TIMEOUT, StageLog, record_version};
+use crate::run::faults::target::{ProbeError, ServerControl};
+use crate::servers::brokers::BrokerError;
+use crate::servers::brokers::kafka::leadership::{Leadership, Topics};
+use crate::servers::pool::Server;
 use crate::suite::definition::server_pin;
-use crate::wait;
 
 /// A script cannot reach its `start_broker` while one of its calls waits for the only broker.
 const MAX_LONE_DOWNTIME: Duration = Duration::from_secs(20);
@@ -34,7 +34,7 @@ impl StageLog for StepLog<'_> {
     }
 }
 
-pub(in crate::run) struct CohortInjector<'a> {
+pub(crate) struct CohortInjector<'a> {
     server: &'a Server,
     log: StepLog<'a>,
     /// The index of the node that is down, and its outage.
@@ -42,20 +42,20 @@ pub(in crate::run) struct CohortInjector<'a> {
 }
 
 impl<'a> CohortInjector<'a> {
-    pub(in crate::run) fn new(cohort: &'a Cohort, server: &'a Server) -> Self {
+    pub(crate) fn new(cohort: &'a Cohort, server: &'a Server) -> Self {
         Self { server, log: StepLog { cohort, step: 0 }, outage: None }
     }
 
     /// Puts the coordinators on the broker that `stop_broker` takes down, so that a script does
     /// the same whichever cohorts ran before it.
-    pub(in crate::run) async fn prepare(&self) -> Result<(), EnvError> {
+    pub(crate) async fn prepare(&self) -> Result<(), EnvError> {
         let Some(cluster) = self.cluster_through(0) else { return Ok(()) };
         cluster.wait_for_transaction_coordinator().await.map_err(cluster_error)?;
         cluster.move_to_last_broker(Topics::Internal).await.map_err(cluster_error)
     }
 
     /// Returns when all members have left.
-    pub(in crate::run) async fn run(&mut self) {
+    pub(crate) async fn run(&mut self) {
         let cohort = self.log.cohort;
         for (index, step) in cohort.steps.iter().enumerate() {
             self.log.step = index;
@@ -72,7 +72,7 @@ impl<'a> CohortInjector<'a> {
     }
 
     /// Starts a broker that stayed down.
-    pub(in crate::run) async fn restore(&mut self) -> Result<(), EnvError> {
+    pub(crate) async fn restore(&mut self) -> Result<(), EnvError> {
         self.start(None).await
     }
 

@@ -6,14 +6,14 @@ use futures_util::future::try_join_all;
 
 use super::ScriptServers;
 use super::injector::cluster_error;
-use crate::brokers::kafka::leadership::Topics;
-use crate::brokers::{BrokerError, UnitNames};
 use crate::checks::spec::script::{Action, topic_name};
-use crate::env::EnvError;
 use crate::evidence::event::{Event, LogEntry, ReadKind};
+use crate::host::env::EnvError;
+use crate::host::wait;
 use crate::names::{BrokerKind, TopicRole};
+use crate::servers::brokers::kafka::leadership::Topics;
+use crate::servers::brokers::{BrokerError, UnitNames};
 use crate::suite::definition::model::Topology;
-use crate::wait;
 
 /// The runner's own clients also have to reconnect and find the leaders after a server step.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -160,7 +160,7 @@ impl ScriptServers<'_> {
         Ok(())
     }
 
-    /// Repeats a request on a server whose brokers or leaders can change. Unlike `wait::until`, it
+    /// Repeats a request on a server whose brokers or leaders can change. Unlike `host::wait::until`, it
     /// lets an attempt finish, because that can wait for a transaction's timeout.
     async fn retry<T, Attempt: Future<Output = Result<T, BrokerError>>>(
         &self,

@@ -14,13 +14,13 @@ use super::pool::CallWorker;
 use crate::evidence::Recorder;
 use crate::evidence::event::script::{FrameKind, ScriptRecord};
 use crate::evidence::event::{Event, Process};
+use crate::host::process::sockets::SocketOwner;
 use crate::names::{BrokerKind, ServerKind};
-use crate::process::sockets::SocketOwner;
-use crate::proxy::{FrameInjection, ProxyHooks, UnitConnections};
-use crate::run::servers::Server;
+use crate::run::worker::live::LiveWorker;
+use crate::servers::pool::Server;
+use crate::servers::proxy::{FrameInjection, ProxyHooks, UnitConnections};
 use crate::wire::operation::{Meaning, Status};
 use crate::wire::{self, Frame};
-use crate::workers::live::LiveWorker;
 
 /// The worker's connections to every broker, for as long as the script runs. Dropping it records
 /// their summary, however the script has ended.

@@ -80,7 +80,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::proxy::ProxyAction;
+    use crate::servers::proxy::ProxyAction;
 
     #[test]
     fn an_exchange_is_named_with_its_error_or_fault() {

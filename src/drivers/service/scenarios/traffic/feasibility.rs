@@ -8,7 +8,7 @@ use crate::drivers::service::matrix::{
     Obstacle, can_partition, has_independent_keys, occurs_if, tested_if,
 };
 use crate::names::BrokerKind;
-use crate::run::workload::DEFAULT_VOLUME;
+use crate::run::unit::workload::DEFAULT_VOLUME;
 
 /// The largest that fits in the budget is used. The usual queues and caches hold up to 1,024.
 const DEFAULT_VOLUMES: [u32; 4] = [DEFAULT_VOLUME, 1_200, 500, 200];

@@ -1,0 +1,206 @@
+//! The `restart` fault: takes a server down during a phase, and brings it back on the same data.
+
+use std::time::{Duration, Instant};
+
+use async_trait::async_trait;
+
+use super::Injector;
+use super::cluster::NodeLoss;
+use super::downtime::{self, Outage, READY_TIMEOUT};
+use super::injection::{Injection, POLL_INTERVAL, last_for};
+use super::target::Target;
+use crate::checks::spec::restart::{RestartSpec, RestartTarget, ShutdownMode};
+use crate::evidence::event::{FaultStage, Process};
+use crate::host::env::EnvError;
+use crate::host::wait::{self, PollOutcome};
+
+/// Longer than `replica.fetch.wait.max.ms` (500 ms). After this time, a paused follower has no open
+/// fetch that could still replicate a message.
+const LAST_REPLICA_FETCH: Duration = Duration::from_millis(750);
+
+#[async_trait]
+impl Injector for RestartSpec {
+    async fn before_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
+        if self.in_phase != phase || self.alone_for.is_none() {
+            return Ok(());
+        }
+        for follower in unit.followers() {
+            follower.take_down(ShutdownMode::Paused).await?;
+        }
+        last_for(LAST_REPLICA_FETCH).await;
+        record_followers(Injection::new(&self.id, unit)).await
+    }
+
+    async fn during_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
+        let injection = Injection::new(&self.id, unit);
+        if self.in_phase != phase || !self.reaches_trigger(injection).await? {
+            return Ok(());
+        }
+        let downtime = injection.duration(self.down_for)?;
+        injection.record_trigger(None);
+        unit.record_sockets(&self.id);
+        let Some((cluster, role)) = unit.cluster().zip(self.target.node_role()) else {
+            return self.restart_server(injection, downtime).await;
+        };
+        let count = self.count.unwrap_or(1);
+        let loss = NodeLoss { injection, cluster, role, count, how: self.how };
+        let active = async {
+            self.release_frame(unit);
+            last_for(downtime).await;
+        };
+        loss.inject(active).await?;
+        injection.record_healing(cluster.await_recovery(&unit.names().source).await);
+        Ok(())
+    }
+
+    async fn on_frame_held(
+        &self,
+        _process: &Process,
+        _events: &[String],
+        unit: &dyn Target,
+    ) -> Result<(), EnvError> {
+        downtime::hold_frame(Injection::new(&self.id, unit)).await;
+        Ok(())
+    }
+}
+
+impl RestartSpec {
+    async fn restart_server(
+        &self,
+        injection: Injection<'_>,
+        downtime: Duration,
+    ) -> Result<(), EnvError> {
+        let how = self.how.shutdown().ok_or_else(|| injection.error("this is not a cluster"))?;
+        let mut server = injection.unit.container(self.target.server());
+        if self.target == RestartTarget::Coordinator {
+            let (coordinator, evidence) = injection.unit.find_coordinator().await?;
+            injection.record_action("selection", Ok(evidence));
+            server = coordinator;
+        }
+        let outage = Outage::begin(injection, server, how).await?;
+        self.release_frame(injection.unit);
+        if self.alone_for.is_some() {
+            resume_followers(injection).await?;
+        }
+        let response = outage.probe_during(wait::sleep_until(outage.since + downtime)).await;
+        outage.end(response).await?;
+        // A running container does not prove that the server works.
+        let started = Instant::now();
+        let ready = server.ready(READY_TIMEOUT).await;
+        let took_ms = started.elapsed().as_millis();
+        injection.record_healing(
+            ready.map(|()| format!("the readiness probe succeeded {took_ms} ms later")),
+        );
+        Ok(())
+    }
+
+    fn release_frame(&self, unit: &dyn Target) {
+        if self.at.is_some() {
+            unit.release_frame(&self.id);
+        }
+    }
+
+    async fn reaches_trigger(&self, injection: Injection<'_>) -> Result<bool, EnvError> {
+        if self.at.is_some() {
+            return Ok(downtime::reaches_frame(injection).await);
+        }
+        let Some(alone_for) = self.alone_for else { return Ok(injection.reaches_midpoint().await) };
+        let deadline = Instant::now() + injection.duration(alone_for)?;
+        let condition = format!("the broker to acknowledge every publish before fault {}", self.id);
+        // A leader that needs its followers acknowledges nothing, and goes down at the deadline.
+        let _ = wait::until(&condition, deadline, POLL_INTERVAL, || async {
+            let events = injection.unit.events_reached();
+            PollOutcome::when(events >= injection.unit.workload_events(), || {
+                format!("{events} events")
+            })
+        })
+        .await;
+        Ok(true)
+    }
+}
+
+/// Marks the events that only the leader has as affected, and resumes the followers without it.
+async fn resume_followers(injection: Injection<'_>) -> Result<(), EnvError> {
+    for event in injection.unit.published_in_phase() {
+        injection.record_trigger(Some(event));
+    }
+    record_followers(injection).await?;
+    for follower in injection.unit.followers() {
+        follower.bring_back(ShutdownMode::Paused).await?;
+    }
+    Ok(())
+}
+
+async fn record_followers(injection: Injection<'_>) -> Result<(), EnvError> {
+    let mut followers = Vec::new();
+    for follower in injection.unit.followers() {
+        followers.push(follower.state().await?);
+    }
+    injection.record(FaultStage::FollowersFrozen { followers });
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::checks::spec::duration::DurationSpec;
+    use crate::checks::spec::frame::{FrameSelector, FrameTrigger};
+    use crate::checks::spec::restart::Takedown;
+    use crate::names::{Failpoint, ServerKind};
+    use crate::run::faults::fake::{FakeUnit, paused};
+
+    fn restart(how: Takedown, alone_for: Option<DurationSpec>) -> RestartSpec {
+        RestartSpec {
+            id: String::from("outage"),
+            target: RestartTarget::Broker,
+            count: None,
+            how,
+            in_phase: String::from("flow"),
+            at: None,
+            down_for: DurationSpec::Ms(1),
+            alone_for,
+        }
+    }
+
+    #[tokio::test]
+    async fn the_leader_goes_down_before_its_followers_are_resumed() {
+        let unit = FakeUnit::new(&[], &[]);
+        let restart = restart(Takedown::Killed, Some(DurationSpec::Ms(1)));
+        restart.before_phase("publish", &unit).await.expect("nothing");
+        assert!(unit.calls().is_empty());
+        restart.before_phase("flow", &unit).await.expect("frozen");
+        assert_eq!(unit.calls(), ["down Paused", "state"]);
+        restart.during_phase("flow", &unit).await.expect("a receipt");
+        let calls = ["state", "down Killed", "state", "back Paused", "ask", "back Killed", "probe"];
+        assert_eq!(unit.calls()[2..], calls);
+    }
+
+    #[tokio::test]
+    async fn a_paused_server_is_unpaused_and_probed_for_readiness() {
+        let unit = FakeUnit::new(&[], &[]);
+        let restart = restart(Takedown::Paused, None);
+        restart.during_phase("publish", &unit).await.expect("nothing");
+        assert!(unit.calls().is_empty());
+        restart.during_phase("flow", &unit).await.expect("a receipt");
+        assert_eq!(unit.calls(), ["state", "down Paused", "ask", "back Paused", "probe"]);
+    }
+
+    #[tokio::test]
+    async fn a_frame_waits_until_its_server_is_down() {
+        let unit = FakeUnit::new(&[], &[]);
+        let at = FrameTrigger {
+            worker: String::from("producer"),
+            frame: BTreeMap::from([(ServerKind::Pulsar, String::from("SendReceipt"))]),
+            which: FrameSelector::Event(1),
+        };
+        let restart = RestartSpec { at: Some(at), ..restart(Takedown::Killed, None) };
+        let process = paused(Failpoint::Received, "e-1").process;
+        let hold = restart.on_frame_held(&process, &[], &unit);
+        let (restarted, released) = tokio::join!(restart.during_phase("flow", &unit), hold);
+        restarted.and(released).expect("a receipt");
+        let expected = ["state", "down Killed", "release", "ask", "back Killed", "probe"];
+        assert_eq!(unit.calls(), expected);
+    }
+}

@@ -1,0 +1,185 @@
+//! The `swap` fault: upgrades or rolls back a server on the same data.
+
+use async_trait::async_trait;
+use tokio::sync::Notify;
+
+use super::Injector;
+use super::downtime::{self, Outage, READY_TIMEOUT, record_version};
+use super::injection::Injection;
+use super::target::{ProbeError, ServerControl, SwapStep, Target};
+use crate::checks::spec::cut::{NetworkFault, ServerRole};
+pub(crate) use crate::checks::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeSide};
+use crate::evidence::event::{FaultStage, Process};
+use crate::host::env::EnvError;
+use crate::host::wait;
+use crate::names::pulsar_node::PulsarNode;
+
+#[async_trait]
+impl Injector for SwapSpec {
+    async fn during_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
+        let injection = Injection::new(&self.id, unit);
+        if self.in_phase != phase || !self.reaches_trigger(injection).await {
+            return Ok(());
+        }
+        let path = unit.upgrade_path().ok_or_else(|| {
+            injection.error("the plan has no upgrade path: add one under `paths` in the pins file")
+        })?;
+        injection.record_trigger(None);
+        unit.record_sockets(&self.id);
+        let servers = self.servers_in_order(unit);
+        for (number, server) in (1..).zip(&servers) {
+            let stopped = &Notify::new();
+            let step = SwapStep { fault: &self.id, number, steps: servers.len(), stopped };
+            let traffic = async {
+                unit.publish_during(step).await;
+                std::future::pending().await
+            };
+            tokio::select! {
+                changed = self.change_version(injection, *server, path, stopped) => changed?,
+                () = traffic => {}
+            }
+            unit.end_step(step).await;
+        }
+        // The next read must not find the topic between two owners.
+        if let Some(cluster) = unit.cluster() {
+            cluster.await_recovery(&unit.names().source).await?;
+        }
+        Ok(())
+    }
+
+    async fn on_frame_held(
+        &self,
+        _process: &Process,
+        _events: &[String],
+        unit: &dyn Target,
+    ) -> Result<(), EnvError> {
+        downtime::hold_frame(Injection::new(&self.id, unit)).await;
+        Ok(())
+    }
+}
+
+impl SwapSpec {
+    /// Pulsar's upgrade guide takes the bookies before the brokers, and leaves ZooKeeper as it is.
+    /// A rollback reverses that, so a broker is never newer than a bookie.
+    fn servers_in_order<'a>(&self, unit: &'a dyn Target) -> Vec<&'a dyn ServerControl> {
+        match (self.target, unit.cluster()) {
+            (ServerRole::Database, _) => vec![unit.container(self.target)],
+            (ServerRole::Broker, None) => {
+                [unit.container(self.target)].into_iter().chain(unit.followers()).collect()
+            }
+            (ServerRole::Broker, Some(cluster)) => {
+                let mut nodes = cluster.nodes();
+                nodes.remove(&PulsarNode::ZOOKEEPER);
+                match self.to {
+                    UpgradeSide::New => nodes.into_values().collect(),
+                    UpgradeSide::Old => nodes.into_values().rev().collect(),
+                }
+            }
+        }
+    }
+
+    async fn reaches_trigger(&self, injection: Injection<'_>) -> bool {
+        match self.at {
+            Some(_) => downtime::reaches_frame(injection).await,
+            None => injection.reaches_midpoint().await,
+        }
+    }
+
+    /// If the new version rejects the data, the previous one is started again.
+    async fn change_version(
+        &self,
+        injection: Injection<'_>,
+        server: &dyn ServerControl,
+        path: &ServerUpgradePath,
+        stopped: &Notify,
+    ) -> Result<(), EnvError> {
+        let downtime = injection.duration(self.down_for)?;
+        record_version(injection, server).await?;
+        let is_database = self.target == ServerRole::Database;
+        if is_database {
+            // The database's own limit does not keep a superuser from writing after the dump.
+            injection.unit.cut(self.target, None, NetworkFault::Refused);
+        }
+        let dump = server.write_down().await?;
+        let outage = Outage::begin(injection, server, self.how).await?;
+        stopped.notify_one();
+        if self.at.is_some() {
+            injection.unit.release_frame(&self.id);
+        }
+        let response = outage.probe_during(wait::sleep_until(outage.since + downtime)).await;
+        let pin = path.version(self.to);
+        outage.end_as(pin, response).await?;
+        let mut ready = server.ready(READY_TIMEOUT).await;
+        match (&ready, &dump) {
+            (Ok(()), Some(dump)) => {
+                server.take_in(dump).await?;
+                injection.record(FaultStage::Restored { bytes: dump.len() as u64 });
+            }
+            (Err(error), _) if !server.state().await?.running => {
+                injection.record(FaultStage::Refused {
+                    pin: pin.to_owned(),
+                    now: server.state().await?,
+                    error: error.detail.clone(),
+                });
+                outage.end_as(path.version(self.to.other()), Err(ProbeError::NotSent)).await?;
+                ready = server.ready(READY_TIMEOUT).await;
+                if ready.is_ok() && dump.is_some() {
+                    // The old files are intact, so workers only need to be let in again.
+                    server.take_in("").await?;
+                }
+            }
+            _ => {}
+        }
+        if is_database {
+            injection.unit.heal(self.target, None);
+        }
+        let down_ms = outage.since.elapsed().as_millis();
+        if ready.is_ok() {
+            record_version(injection, server).await?;
+        }
+        injection.record_healing(ready.map(|()| {
+            format!("the readiness probe succeeded {down_ms} ms after the server went down")
+        }));
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::checks::spec::duration::DurationSpec;
+    use crate::checks::spec::restart::ShutdownMode;
+    use crate::run::faults::fake::FakeUnit;
+
+    fn swap(to: UpgradeSide) -> SwapSpec {
+        SwapSpec {
+            id: String::from("upgrade"),
+            target: ServerRole::Database,
+            to,
+            how: ShutdownMode::Stopped,
+            in_phase: String::from("flow"),
+            at: None,
+            down_for: DurationSpec::Ms(1),
+            expects: None,
+        }
+    }
+
+    #[tokio::test]
+    async fn the_version_is_recorded_before_and_after_an_upgrade() {
+        let unit = FakeUnit::new(&[], &[]);
+        swap(UpgradeSide::New).during_phase("publish", &unit).await.expect("nothing");
+        assert!(unit.calls().is_empty());
+        swap(UpgradeSide::New).during_phase("flow", &unit).await.expect("a receipt");
+        let expected = "attest, cut, state, down Stopped, ask, back as 2, probe, heal, attest";
+        assert_eq!(unit.calls().join(", "), expected);
+    }
+
+    #[tokio::test]
+    async fn the_brokers_of_a_cluster_are_replaced_one_at_a_time() {
+        let unit = FakeUnit::new(&[], &[]);
+        let rolling = SwapSpec { target: ServerRole::Broker, ..swap(UpgradeSide::Old) };
+        rolling.during_phase("flow", &unit).await.expect("a receipt");
+        let per_broker = ["attest", "state", "down Stopped", "ask", "back as 1", "probe", "attest"];
+        assert_eq!(unit.calls(), [per_broker, per_broker].concat());
+    }
+}

@@ -1,0 +1,252 @@
+//! Counts the requests of a unit's services by interaction. Triggers ask it how far a worker has
+//! got, and `try` derives its faults from the totals.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use crate::evidence::event::Process;
+use crate::evidence::event::interaction::ObservedInteraction;
+use crate::names::interaction::{Interaction, Operation};
+
+/// Generated table or topic names could otherwise grow the log without limit.
+const MAX_INTERACTIONS: usize = 500;
+const MAX_EVENTS: usize = 10_000;
+const MAX_TIMES: usize = 16;
+/// A server has usually applied a request by then, and one more poll has seen it.
+const SILENT_AFTER: Duration = Duration::from_millis(600);
+
+#[derive(Debug, Default)]
+pub(crate) struct RequestLog(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    entries: BTreeMap<Interaction, Entry>,
+    /// The processes whose start-up is over.
+    working: BTreeSet<Process>,
+    events_by_worker: BTreeMap<String, EventSequence>,
+    acknowledged: BTreeSet<(String, String)>,
+    last_change: Option<Instant>,
+}
+
+/// The events that a worker's requests have named, in the order of their first mention.
+#[derive(Debug, Default)]
+struct EventSequence {
+    ordered: Vec<String>,
+    known: BTreeSet<String>,
+}
+
+#[derive(Debug)]
+struct Entry {
+    observed: ObservedInteraction,
+    first_event: Option<String>,
+    /// The length of the worker's event sequence at the latest request.
+    events_seen: usize,
+    /// The processes that sent it during their start-up.
+    starting: BTreeSet<Process>,
+}
+
+impl RequestLog {
+    pub(crate) fn note_working(&self, process: &Process) {
+        self.0.lock().working.insert(process.clone());
+    }
+
+    /// Notes a request or response that can change what a server shows.
+    pub(crate) fn note_change(&self) {
+        self.0.lock().last_change = Some(Instant::now());
+    }
+
+    pub(crate) fn is_silent(&self) -> bool {
+        self.0.lock().last_change.is_none_or(|time| time.elapsed() > SILENT_AFTER)
+    }
+
+    pub(crate) fn is_working(&self, process: &Process) -> bool {
+        self.0.lock().working.contains(process)
+    }
+
+    /// Whether a request of the worker has named the event. A delivery does not count.
+    pub(crate) fn has_worked_on(&self, worker: &str, event: &str) -> bool {
+        self.0
+            .lock()
+            .events_by_worker
+            .get(worker)
+            .is_some_and(|events| events.known.contains(event))
+    }
+
+    pub(crate) fn has_durable_request(&self, worker: &str) -> bool {
+        self.0.lock().entries.iter().any(|(request, entry)| {
+            request.worker == worker
+                && request.operation.is_durable()
+                && entry.observed.requests > 0
+        })
+    }
+
+    pub(crate) fn has_any_event(&self) -> bool {
+        self.0.lock().events_by_worker.values().any(|events| !events.known.is_empty())
+    }
+
+    pub(crate) fn has_acknowledged(&self, worker: &str, event: &str) -> bool {
+        self.0.lock().acknowledged.contains(&(worker.to_owned(), event.to_owned()))
+    }
+
+    pub(crate) fn note_known(&self, interaction: &Interaction) {
+        let entries = &mut self.0.lock().entries;
+        if entries.len() < MAX_INTERACTIONS {
+            entries.entry(interaction.clone()).or_insert_with_key(Entry::new);
+        }
+    }
+
+    /// A request during start-up only makes its interaction known.
+    pub(crate) fn count(
+        &self,
+        process: &Process,
+        interaction: &Interaction,
+        events: &[String],
+        now_us: u64,
+    ) {
+        let state = &mut *self.0.lock();
+        let sequence = state.events_by_worker.entry(interaction.worker.clone()).or_default();
+        for event in events.iter().filter(|_| interaction.operation != Operation::Deliver) {
+            if sequence.ordered.len() < MAX_EVENTS && sequence.known.insert(event.clone()) {
+                sequence.ordered.push(event.clone());
+            }
+            if interaction.operation == Operation::Acknowledge && sequence.known.contains(event) {
+                state.acknowledged.insert((interaction.worker.clone(), event.clone()));
+            }
+        }
+        if state.entries.len() == MAX_INTERACTIONS && !state.entries.contains_key(interaction) {
+            return;
+        }
+        let entry = state.entries.entry(interaction.clone()).or_insert_with_key(Entry::new);
+        if state.working.contains(process) || interaction.is_claim() {
+            entry.count(events, &sequence.ordered, now_us);
+        } else if !entry.starting.contains(process) {
+            entry.starting.insert(process.clone());
+            entry.observed.start_ups += 1;
+        }
+    }
+
+    pub(crate) fn count_after_rejoin(&self, interaction: &Interaction) {
+        if let Some(entry) = self.0.lock().entries.get_mut(interaction) {
+            entry.observed.after_rejoin = entry.observed.after_rejoin.saturating_add(1);
+        }
+    }
+
+    /// Notes that the services have had no work since this time.
+    pub(crate) fn note_rest(&self, since_us: u64) {
+        for Entry { observed, .. } in self.0.lock().entries.values_mut() {
+            observed.is_sent_at_rest |= observed.last_us > since_us;
+        }
+    }
+
+    pub(crate) fn take_interactions(&self) -> Vec<ObservedInteraction> {
+        let entries = std::mem::take(&mut self.0.lock().entries);
+        let is_distinct = |observed: &&ObservedInteraction| {
+            if observed.has_ids || !observed.interaction.is_claim() {
+                return true;
+            }
+            // Without polls or other commits of that name, its faults hit the claim anyway. The
+            // last request may lack its response.
+            let commit = Interaction { method: String::new(), ..observed.interaction.clone() };
+            let commits = entries.get(&commit).map_or(0, |entry| entry.observed.requests);
+            commits.saturating_sub(observed.requests) > 1
+        };
+        entries.values().map(|entry| &entry.observed).filter(is_distinct).cloned().collect()
+    }
+}
+
+impl Entry {
+    fn new(interaction: &Interaction) -> Self {
+        let observed = ObservedInteraction {
+            interaction: interaction.clone(),
+            requests: 0,
+            has_ids: false,
+            requests_by_event: BTreeMap::new(),
+            first_times_us: Vec::new(),
+            last_us: 0,
+            start_ups: 0,
+            after_rejoin: 0,
+            is_sent_at_rest: false,
+        };
+        Self { observed, first_event: None, events_seen: 0, starting: BTreeSet::new() }
+    }
+
+    fn count(&mut self, own_events: &[String], worker_events: &[String], now_us: u64) {
+        let observed = &mut self.observed;
+        observed.requests = observed.requests.saturating_add(1);
+        observed.last_us = now_us;
+        if !observed.has_ids && !own_events.is_empty() {
+            // The earlier requests were polls that found no work.
+            observed.has_ids = true;
+            observed.requests_by_event.clear();
+            observed.first_times_us.clear();
+            self.first_event = own_events.first().cloned();
+        }
+        let events = if observed.has_ids { own_events } else { &worker_events[self.events_seen..] };
+        self.events_seen = worker_events.len();
+        for event in events {
+            let counts = &mut observed.requests_by_event;
+            if counts.len() < MAX_EVENTS || counts.contains_key(event) {
+                *counts.entry(event.clone()).or_default() += 1;
+            }
+        }
+        let is_for_first = self.first_event.as_ref().is_none_or(|first| own_events.contains(first));
+        if is_for_first && observed.first_times_us.len() < MAX_TIMES {
+            observed.first_times_us.push(now_us);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::names::interaction::{CLAIM, Dependency};
+
+    #[test]
+    fn a_request_without_an_id_counts_for_the_events_before_it() {
+        let process = Process { worker: String::from("relay"), incarnation: 1 };
+        let publish = Interaction::any("relay", Dependency::Broker, Operation::Publish);
+        let delete = Interaction::any("relay", Dependency::Database, Operation::Write);
+        let log = RequestLog::default();
+        log.count(&process, &delete, &[], 1);
+        log.note_working(&process);
+        log.count(&process, &publish, &[String::from("e-0001")], 2);
+        log.count(&process, &delete, &[], 3);
+        log.count(&process, &delete, &[], 4);
+        log.count(&process, &publish, &[String::from("e-0002")], 5);
+
+        let deletes = log.take_interactions().pop().expect("an interaction");
+        assert_eq!((deletes.requests, deletes.has_ids), (2, false));
+        assert_eq!(Vec::from_iter(deletes.requests_by_event), [(String::from("e-0001"), 1)]);
+    }
+
+    #[test]
+    fn only_a_request_after_the_end_of_the_work_is_sent_at_rest() {
+        let process = Process { worker: String::from("relay"), incarnation: 1 };
+        let write = Interaction::any("relay", Dependency::Database, Operation::Write);
+        for (request_us, is_sent_at_rest) in [(4, false), (6, true)] {
+            let log = RequestLog::default();
+            log.note_working(&process);
+            log.count(&process, &write, &[], request_us);
+            log.note_rest(5);
+            // A flush at shutdown.
+            log.count(&process, &write, &[], 9);
+            assert_eq!(log.take_interactions()[0].is_sent_at_rest, is_sent_at_rest);
+        }
+    }
+
+    #[test]
+    fn a_claim_without_an_id_is_listed_only_among_other_commits() {
+        let process = Process { worker: String::from("relay"), incarnation: 1 };
+        let commit = Interaction::any("relay", Dependency::Database, Operation::Commit);
+        let claim = Interaction { method: CLAIM.to_owned(), ..commit.clone() };
+        for (commits, listed) in [(1, 1), (5, 2)] {
+            let log = RequestLog::default();
+            log.note_working(&process);
+            (0..commits).for_each(|time_us| log.count(&process, &commit, &[], time_us));
+            log.count(&process, &claim, &[], 9);
+            assert_eq!(log.take_interactions().len(), listed);
+        }
+    }
+}

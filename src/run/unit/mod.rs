@@ -1,0 +1,20 @@
+//! Runs one unit, whatever its subject. Start at `lifecycle`.
+
+pub(crate) mod activity;
+mod conditions;
+pub(crate) mod context;
+pub(crate) mod feed;
+mod frame_buffer;
+mod lifecycle;
+pub(crate) mod monitor;
+pub(crate) mod progress;
+pub(crate) mod proxies;
+pub(crate) mod reads;
+pub(crate) mod references;
+pub(crate) mod runtime;
+mod shutdown;
+pub(crate) mod subject;
+pub(crate) mod supervisor;
+pub(crate) mod supervisor_state;
+pub(crate) mod waiting;
+pub(crate) mod workload;

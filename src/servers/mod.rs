@@ -1,0 +1,10 @@
+//! The brokers, databases and other stores of a run, the proxies in front of them, and the pool
+//! that starts them.
+
+pub(crate) mod brokers;
+#[cfg(feature = "servers")]
+pub(crate) mod effects;
+#[cfg(feature = "servers")]
+pub(crate) mod pool;
+pub(crate) mod proxy;
+pub(crate) mod stores;
