@@ -23,11 +23,8 @@
     allow(dead_code, unreachable_pub, unused_imports)
 )]
 
-#[cfg(not(checks_only))]
-mod host;
+// The modules, lowest layer first. Each may use only those above it in this list.
 mod names;
-#[cfg(not(checks_only))]
-mod servers;
 
 mod wire;
 
@@ -51,14 +48,17 @@ mod reports;
 #[cfg(not(checks_only))]
 mod saved;
 
+#[cfg(not(checks_only))]
+mod host;
+
+#[cfg(not(checks_only))]
+mod servers;
+
 #[cfg(all(feature = "servers", not(checks_only)))]
 mod run;
 
 #[cfg(all(feature = "servers", not(checks_only)))]
-mod drivers;
-
-#[cfg(all(feature = "servers", not(checks_only)))]
-mod cli;
+mod commands;
 
 #[cfg(not(checks_only))]
 #[doc(hidden)]

@@ -3,7 +3,7 @@
 
 mod chance;
 #[allow(dead_code)]
-#[path = "../../src/drivers/messages/export/mod.rs"]
+#[path = "../../src/commands/messages/export/mod.rs"]
 mod export;
 mod harness;
 #[allow(dead_code)]

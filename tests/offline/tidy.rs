@@ -46,25 +46,15 @@ fn the_project_follows_every_rule() {
     assert!(violations.is_empty(), "\n{}\n", violations.join("\n"));
 }
 
-/// With the test above, this keeps every judging module away from servers.
-#[test]
-fn every_pure_layer_is_below_every_live_layer() {
-    for pure in config::PURE {
-        for live in config::LIVE {
-            assert!(layers::rank(pure).unwrap() < layers::rank(live).unwrap(), "{pure}, {live}");
-        }
-    }
-}
-
 #[test]
 fn a_two_hop_violation_is_reported_with_its_chain() {
     let sources = [
-        SourceFile::new("src/checks/x.rs", "//! x\nuse crate::faults::FaultSpec;"),
-        SourceFile::new("src/run/faults/mod.rs", "use crate::brokers::Broker;"),
+        SourceFile::new("src/checks/x.rs", "//! x\nuse crate::run::faults::FaultSpec;"),
+        SourceFile::new("src/run/faults/mod.rs", "use crate::servers::brokers::Broker;"),
     ];
     let expected = [
-        "src/checks/x.rs:2: upward import: checks -> faults",
-        "src/checks/x.rs:2: upward import: checks -> faults -> brokers",
+        "src/checks/x.rs:2: upward import: checks -> run",
+        "src/checks/x.rs:2: upward import: checks -> run -> servers::brokers",
     ];
     assert_eq!(layers::violations(&sources), expected);
 }
@@ -73,14 +63,16 @@ fn a_two_hop_violation_is_reported_with_its_chain() {
 fn upward_imports_and_unknown_modules_are_reported() {
     for (path, text, expected_count) in [
         ("src/names.rs", "use crate::plan::Plan;", 1),
-        ("src/checks/x.rs", "use super::super::env::Link;", 1),
+        ("src/checks/x.rs", "use super::super::host::env::Link;", 1),
         ("src/checks/x.rs", "fn f() { crate::run::go() }", 1),
         ("src/checks/x.rs", "use crate::*;", 1),
-        ("src/suite/x.rs", "pub use crate::faults::kill::inject;", 1),
+        ("src/suite/x.rs", "pub use crate::run::faults::kill::inject;", 1),
+        ("src/host/env/x.rs", "use crate::host::containers::spec;", 1),
+        ("src/checks/x.rs", "use crate::host::wait::until;", 1),
         ("src/new_module.rs", "//! Has no layer.", 1),
         ("src/reports/x.rs", "use crate::checks::Finding;\nuse super::text;", 0),
-        ("src/cli/x.rs", "use crate::{checks, run};", 0),
-        ("src/checks/x.rs", "#[cfg(test)]\nmod tests { use crate::brokers; }", 0),
+        ("src/commands/x.rs", "use crate::{checks, run};", 0),
+        ("src/checks/x.rs", "#[cfg(test)]\nmod tests { use crate::servers; }", 0),
         ("tests/live.rs", "use crate::anything;", 0),
     ] {
         let violations = layers::violations(&[SourceFile::new(path, text)]);
@@ -94,7 +86,6 @@ fn impure_imports_are_reported_only_in_pure_modules() {
         ("src/checks/x.rs", "use std::time::{Duration, Instant};", 2),
         ("src/verdict.rs", "fn f() { std::time::SystemTime::now() }", 2),
         ("src/plan/mod.rs", "use std::{fs, net::TcpStream};", 1),
-        ("src/checks/x.rs", "use crate::wait::until;", 1),
         ("src/suite/x.rs", "use std::process::Command;", 1),
         ("src/reports/x.rs", "async fn f() { tokio::fs::write(a, b).await }", 1),
         ("src/evidence/history.rs", "use sqlx::PgPool;", 1),
@@ -120,8 +111,8 @@ fn a_library_outside_its_module_is_reported() {
     assert_eq!(check("src/run/x.rs", junit_import), expected);
     assert_eq!(check("src/reports/junit.rs", junit_import), [""; 0]);
     let yaml_import = "use serde_saphyr::Spanned;";
-    assert_eq!(check("src/workers/manifest.rs", yaml_import), [""; 0]);
-    assert_eq!(check("src/workers/spawn.rs", yaml_import).len(), 1);
+    assert_eq!(check("src/suite/definition/manifest.rs", yaml_import), [""; 0]);
+    assert_eq!(check("src/run/worker/spawn.rs", yaml_import).len(), 1);
 }
 
 #[test]

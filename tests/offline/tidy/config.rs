@@ -1,70 +1,46 @@
 //! The layer order, limits and names that the tidy rules enforce.
 
-/// Top-level modules, lowest first. A module may depend only on those before it.
+/// The layers, lowest first: the top-level modules, and those of their parts that have an order of
+/// their own. A layer may depend only on those before it.
 pub const LAYERS: &[&str] = &[
-    "manual",
-    "erased",
-    "user_file",
+    "names::manual",
+    "names::erased",
+    "names::user_file",
     "names",
-    "wait",
     "wire",
     "evidence",
-    "completion",
-    "spec",
+    "checks::completion",
+    "checks::spec",
     "checks",
     "suite",
     "plan",
-    "crash",
+    "plan::crash",
     "verdict",
     "reports",
     "saved",
-    "env",
-    "process",
-    "containers",
-    "proxy",
-    "brokers",
-    "workers",
-    "effects",
-    "stores",
-    "faults",
+    "host::wait",
+    "host::env",
+    "host::process",
+    "host::containers",
+    "host",
+    "servers::proxy",
+    "servers::brokers",
+    "servers::effects",
+    "servers::stores",
+    "servers",
     "run",
-    "drivers",
-    "cli",
+    "commands",
     "internals",
     "lib",
     "main",
 ];
 
-/// Modules that control servers or processes. No pure module may reach them.
-pub const LIVE: &[&str] = &[
-    "env",
-    "process",
-    "containers",
-    "proxy",
-    "brokers",
-    "workers",
-    "effects",
-    "stores",
-    "faults",
-    "run",
-];
+/// The highest pure layer. The output of the pure layers depends only on their input, so that a
+/// saved run can be judged again.
+pub const LAST_PURE_LAYER: &str = "saved";
 
-/// Modules whose output depends only on their input, so that a saved run can be judged again.
-pub const PURE: &[&str] = &[
-    "erased",
-    "names",
-    "wire",
-    "evidence",
-    "completion",
-    "spec",
-    "checks",
-    "suite",
-    "plan",
-    "crash",
-    "verdict",
-    "reports",
-    "saved",
-];
+/// The layers below it that are not pure, because they read the files of a user or the project.
+pub const FILE_READERS: [&str; 2] = ["names::manual", "names::user_file"];
 
 /// The only file of a pure module that may read the clock, because it timestamps each record.
 pub const RECORDER: &str = "src/evidence/recorder.rs";
@@ -84,21 +60,15 @@ pub const IMPURE_NAMES: [&str; 11] = [
     "SystemTime",
 ];
 
-/// Paths that no pure module may use. `wait` is a low layer, but it reads the clock.
-pub const IMPURE_PATHS: [&str; 6] = [
-    "crate::wait",
-    "std::net",
-    "std::process",
-    "std::thread",
-    "std::time::Instant",
-    "std::time::SystemTime",
-];
+/// Paths that no pure module may use.
+pub const IMPURE_PATHS: [&str; 5] =
+    ["std::net", "std::process", "std::thread", "std::time::Instant", "std::time::SystemTime"];
 
 /// Each replaceable library, and the path prefixes of the files that may use it.
 pub const CONFINED_LIBRARIES: &[(&str, &[&str])] = &[
-    ("serde_saphyr", &["src/suite/", "src/workers/manifest"]),
+    ("serde_saphyr", &["src/suite/"]),
     ("granit_parser", &["src/suite/loading/expand/"]),
-    ("annotate_snippets", &["src/suite/", "src/workers/manifest"]),
+    ("annotate_snippets", &["src/suite/"]),
     ("quick_junit", &["src/reports/junit.rs"]),
     ("indicatif", &["src/reports/progress.rs", "src/reports/progress/tests.rs"]),
     ("maud", &["src/reports/html/"]),

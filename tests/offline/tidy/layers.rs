@@ -1,9 +1,9 @@
-//! Checks that no chain of imports leads from a top-level module to a higher layer.
+//! Checks that no chain of imports leads from a layer to a higher one.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::config::LAYERS;
-use super::rules::Violations;
+use super::rules::{Violations, is_within};
 use super::source::SourceFile;
 
 /// For each module, the modules that it imports and the location of the first such import.
@@ -14,25 +14,30 @@ pub fn rank(module: &str) -> Option<usize> {
     LAYERS.iter().position(|layer| *layer == module)
 }
 
+/// The innermost layer that contains a module or item, such as `host::env` for `host::env::ports`.
+pub fn layer_of(path: &str) -> Option<&'static str> {
+    let containing = LAYERS.iter().filter(|layer| is_within(path, layer));
+    containing.max_by_key(|layer| layer.len()).copied()
+}
+
 /// Reports modules that have no layer, then upward chains with the shortest first.
 pub fn violations(sources: &[SourceFile]) -> Violations {
     let mut graph = Graph::new();
     let mut messages = Vec::new();
     for source in sources {
         let Some(module) = source.module() else { continue };
-        if rank(module).is_none() {
+        let Some(layer) = layer_of(&module) else {
             messages.push(format!("{}: `{module}` is not in `LAYERS`", source.path));
             continue;
-        }
+        };
         for (line, path) in &source.syntax.paths {
             let Some(path) = path.strip_prefix("crate::") else { continue };
-            let target = path.split_once("::").map_or(path, |(first, _)| first);
             let location = source.location(*line);
-            if rank(target).is_some() {
-                graph.entry(module).or_default().entry(target).or_insert(location);
-            } else if module != "lib" {
+            if let Some(target) = layer_of(path) {
+                graph.entry(layer).or_default().entry(target).or_insert(location);
+            } else if layer != "lib" {
                 // A glob or re-export at the crate root would hide the real dependency.
-                messages.push(format!("{location}: `{target}` is not in `LAYERS`"));
+                messages.push(format!("{location}: `{path}` is not in `LAYERS`"));
             }
         }
     }

@@ -2,19 +2,23 @@
 //! imports across files.
 
 use super::config;
+use super::layers::{layer_of, rank};
 use super::source::SourceFile;
 
 /// One message for each violation, with its location.
 pub type Violations = Vec<String>;
 
 /// Whether `path` is `prefix` or an item below it.
-fn is_within(path: &str, prefix: &str) -> bool {
+pub fn is_within(path: &str, prefix: &str) -> bool {
     path.strip_prefix(prefix).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
 }
 
 /// Pure modules use no network, process, clock or async runtime.
 pub fn purity(source: &SourceFile) -> Violations {
-    let is_pure = source.module().is_some_and(|module| config::PURE.contains(&module));
+    let layer = source.module().and_then(|module| layer_of(&module));
+    let is_pure = layer.is_some_and(|layer| {
+        rank(layer) <= rank(config::LAST_PURE_LAYER) && !config::FILE_READERS.contains(&layer)
+    });
     if !is_pure || source.path == config::RECORDER {
         return Vec::new();
     }

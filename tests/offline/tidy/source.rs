@@ -42,13 +42,10 @@ impl SourceFile {
         is_in_package && self.path.ends_with(".rs")
     }
 
-    /// The top-level module of a Rust file below `src`: `checks` for `src/checks/events/effects.rs`.
-    pub fn module(&self) -> Option<&str> {
-        if !self.path.ends_with(".rs") {
-            return None;
-        }
-        let first = self.path.strip_prefix("src/")?.split('/').next()?;
-        Some(first.strip_suffix(".rs").unwrap_or(first))
+    /// The module of a Rust file below `src`: `checks::bound` for `src/checks/bound.rs`.
+    pub fn module(&self) -> Option<String> {
+        let file = self.path.strip_prefix("src/")?.strip_suffix(".rs")?;
+        Some(file.trim_end_matches("/mod").replace('/', "::"))
     }
 
     /// `path:line`, for messages. Lines count from 1.

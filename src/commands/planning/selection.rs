@@ -1,0 +1,112 @@
+//! Plans the cells that the user selects for `run`, `plan`, `images` or `bisect`.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use super::cluster::{ExistingCluster, Reason};
+use super::defaults::Suites;
+use super::{RunnablePlan, server_config, unused_pins};
+use crate::commands::error::Error;
+use crate::commands::run_command::RunCommand;
+use crate::plan::{Request, SubjectMode};
+use crate::suite::Problem;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Selection {
+    /// Suite files and directories. Empty selects the default suites.
+    pub(crate) paths: Vec<PathBuf>,
+    pub(crate) workers: Option<PathBuf>,
+    /// The file that describes an existing cluster.
+    pub(crate) cluster: Option<String>,
+    pub(crate) request: Request,
+}
+
+impl Selection {
+    pub(crate) fn load_suites(&self) -> Suites {
+        Suites::load_for(Some(&self.request), &self.paths, self.workers.as_deref())
+    }
+
+    /// The plan, and the path of its `pins.lock`.
+    pub(crate) fn load_and_plan(&self) -> Result<(RunnablePlan, PathBuf), Vec<Problem>> {
+        let suites = self.load_suites();
+        Ok((self.plan(&suites)?, suites.lock_file()))
+    }
+
+    /// Like [`Self::load_and_plan`], but an existing cluster is asked for its features.
+    pub(crate) async fn plan_for_run(&self) -> Result<(RunnablePlan, PathBuf), Error> {
+        let Some(path) = &self.cluster else { return Ok(self.load_and_plan()?) };
+        let suites = self.load_suites();
+        let cluster = ExistingCluster::read(path).map_err(Vec::from)?;
+        let mut request = self.request.clone();
+        request.asks_cluster_for_features = true;
+        let mut runnable = self.plan_with_version_of(&cluster, &suites, request)?;
+        runnable.plan = cluster.mark_missing_features(runnable.plan).await?;
+        let runnable = restrict(&cluster, runnable)?;
+        self.check_pins(&suites, &runnable)?;
+        Ok((runnable, suites.lock_file()))
+    }
+
+    pub(crate) fn plan(&self, suites: &Suites) -> Result<RunnablePlan, Vec<Problem>> {
+        let runnable = self.plan_unchecked(suites)?;
+        self.check_pins(suites, &runnable)?;
+        Ok(runnable)
+    }
+
+    /// Reports the pins and configuration files that the final plan does not use.
+    pub(crate) fn check_pins(
+        &self,
+        suites: &Suites,
+        runnable: &RunnablePlan,
+    ) -> Result<(), Vec<Problem>> {
+        server_config::check_selection(&self.request, &runnable.plan)?;
+        unused_pins::check(&suites.loaded, &self.request, runnable)
+    }
+
+    /// For callers that narrow the plan further, and then call [`Self::check_pins`].
+    pub(crate) fn plan_unchecked(&self, suites: &Suites) -> Result<RunnablePlan, Vec<Problem>> {
+        let Some(path) = &self.cluster else {
+            return suites.plan(self.workers.as_deref(), &self.request);
+        };
+        let cluster = ExistingCluster::read(path)?;
+        restrict(&cluster, self.plan_with_version_of(&cluster, suites, self.request.clone())?)
+    }
+
+    fn plan_with_version_of(
+        &self,
+        cluster: &ExistingCluster,
+        suites: &Suites,
+        mut request: Request,
+    ) -> Result<RunnablePlan, Vec<Problem>> {
+        cluster.check_pins(&request.overrides)?;
+        request.overrides.push(cluster.pin());
+        suites.plan(self.workers.as_deref(), &request)
+    }
+
+    /// The command that runs only these cells of the selection.
+    pub(crate) fn run_command(&self, cells: &BTreeSet<String>) -> RunCommand {
+        let request = &self.request;
+        RunCommand::new(&self.paths, self.workers.as_deref())
+            .option("--profile", &request.profile)
+            .option("--set", &request.sets)
+            .option("--clients", &request.clients)
+            .option("--producer", &request.producer)
+            .servers(&request.overrides, &request.server_configs)
+            .option("--cluster", &self.cluster)
+            .option("--seed", [request.seed])
+            .option("--repeat", [request.repeat])
+            .option("--filter", cells.iter().map(|id| format!("id({id})")))
+            .flag("--only-controls", request.subjects == SubjectMode::OnlyControls)
+    }
+}
+
+/// Restricts the plan to what the cluster can run.
+fn restrict(
+    cluster: &ExistingCluster,
+    mut runnable: RunnablePlan,
+) -> Result<RunnablePlan, Vec<Problem>> {
+    runnable.plan = cluster.restrict(runnable.plan);
+    if runnable.plan.cells.is_empty() {
+        return Err(cluster.refuse(Reason::NoCell(cluster.broker)).into());
+    }
+    Ok(runnable)
+}
