@@ -33,7 +33,7 @@ pub(crate) fn refusal(parser: &Command, path: &Path) -> Option<Problem> {
     let selection = Selection::new(parser, SUBCOMMAND, &settings);
     let definition = parser.find_subcommand(SUBCOMMAND)?.clone().no_binary_name(true);
     let matches = definition.try_get_matches_from(selection.arguments(&[])).ok()?;
-    let error = crate::commands::try_command::cli::check(&matches).err()?;
+    let error = cli::check(&matches).err()?;
     // Paths are relative to where `try` starts: here with `--file`, or else beside the file.
     let message = match check_beside(path) {
         Some(result) => result.err()?.message,

@@ -24,7 +24,7 @@ const MAX_LISTED_FILES: usize = 3;
 
 /// Ends at a signal, or at a mistake in the options of the first round.
 pub(crate) async fn run(parser: &Command) -> Result<u8, Error> {
-    crate::commands::try_command::cli::disable_prompts();
+    cli::disable_prompts();
     let keeper = ServerKeeper::new()?;
     let code = run_rounds(parser, &keeper).await;
     keeper.shut_down().await;
@@ -91,7 +91,7 @@ async fn run_test(
     add_project(&mut watcher.paths, matches);
     add_named_files(&mut watcher.paths, &words[1..]);
     watcher.start_round();
-    crate::commands::try_command::cli::run(&arguments, &service, &looping, Some(keeper)).await
+    cli::run(&arguments, &service, &looping, Some(keeper)).await
 }
 
 fn add_project(paths: &mut WatchedPaths, matches: &ArgMatches) {

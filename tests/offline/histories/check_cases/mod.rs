@@ -24,7 +24,7 @@ use ackproof::internals::{CheckSpec, Event, EvidenceSource, FindingResult, Scope
 pub use finding_texts::FINDING_TEXTS;
 
 use crate::histories::{AnyCheck, ScopedCheck};
-use crate::history_builder::{DESTINATION, HistoryBuilder, confirmed, planned};
+use crate::history_builder::{HistoryBuilder, confirmed, planned};
 
 const CONSUMER: &str = "consumer/1";
 /// The next process of the same worker.
