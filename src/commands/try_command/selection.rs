@@ -79,10 +79,10 @@ pub(super) enum Choice {
 }
 
 impl Choice {
-    /// Whether the saved suite has the scenario. A script may select a demoted one from it by id.
+    /// Whether the saved suite has the scenario. `run` can select a near equivalent from it.
     pub(super) fn saves(self, candidate: &Candidate) -> bool {
         match self {
-            Self::Equivalent | Self::UnselectedEquivalent => candidate.is_demoted,
+            Self::Equivalent | Self::UnselectedEquivalent => candidate.is_near_equivalent,
             Self::BeyondLimit => false,
             _ => true,
         }
@@ -263,7 +263,7 @@ impl Selection {
             }
             _ if self.only.is_empty() && runs_unasked(candidate) => Choice::Selected,
             _ if is_successor(&candidate.name) => Choice::Selected,
-            false if self.only.is_empty() || !candidate.is_demoted => left_out,
+            false if self.only.is_empty() || !candidate.is_near_equivalent => left_out,
             _ if candidate.is_prelude && self.may_select(RECOVERY_PREFIX) => Choice::Selected,
             _ if candidate.shows_start_up && self.may_select(START_UP_PREFIX) => Choice::Selected,
             true => Choice::NotSelected,
@@ -277,7 +277,8 @@ impl Selection {
                 let candidate = &candidates[index];
                 // An equivalent runs if its selector names it, or would otherwise select nothing.
                 let is_named = *selector == candidate.scenario.id;
-                if runs_unasked(candidate) || candidate.is_demoted || is_named || !has_usual {
+                if runs_unasked(candidate) || candidate.is_near_equivalent || is_named || !has_usual
+                {
                     choices[index] = Choice::Selected;
                 }
             }

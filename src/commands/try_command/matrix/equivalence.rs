@@ -26,8 +26,11 @@ impl Matrix<'_> {
         self.outside_main_flow(combination).or_else(|| self.at_usual_position(combination))
     }
 
-    /// Whether it has an equivalent now, but had none in 0.4.0.
-    pub(in crate::commands::try_command) fn is_demoted(&self, combination: Combination) -> bool {
+    /// Whether its equivalent is less certain than others to take the same path.
+    pub(in crate::commands::try_command) fn is_near_equivalent(
+        &self,
+        combination: Combination,
+    ) -> bool {
         if self.service.is_pipeline() || self.status(combination) == Status::Runs {
             return false;
         }

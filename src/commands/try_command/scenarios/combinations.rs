@@ -99,7 +99,8 @@ impl Builder<'_> {
             keeps_released_id: released.as_ref().is_some_and(|id| !id.is_numbered),
             released_id: released.map(|id| id.text),
             is_default: status == Status::Runs,
-            is_demoted: self.path.is_none() && self.matrix.is_demoted(self.combination),
+            is_near_equivalent: self.path.is_none()
+                && self.matrix.is_near_equivalent(self.combination),
             is_quick: status == Status::Runs && self.matrix.is_quick(self.combination),
             is_prelude: self.path.is_none() && self.is_prelude(),
             shows_start_up: self.path.is_none() && self.shows_start_up(),

@@ -54,8 +54,8 @@ pub(super) struct Candidate {
     pub has_bad_message: bool,
     /// False if it is equivalent to another scenario, or a pipeline leaves it to `--thorough`.
     pub is_default: bool,
-    /// Whether 0.4.0 ran it by default, so that it is saved and a prefix in `--only` selects it.
-    pub is_demoted: bool,
+    /// Whether it is saved, and selected by a prefix in `--only`, although it has an equivalent.
+    pub is_near_equivalent: bool,
     /// Whether it is likely to find a bug, so that it starts early and `--quick` keeps it.
     pub is_quick: bool,
     /// Whether it waits for the result of another scenario, even with `--thorough`.
@@ -81,7 +81,7 @@ impl Candidate {
             keeps_released_id: false,
             has_bad_message: false,
             is_default: true,
-            is_demoted: false,
+            is_near_equivalent: false,
             is_premature: false,
             is_prelude: false,
             shows_start_up: false,
@@ -90,7 +90,7 @@ impl Candidate {
     }
 
     pub(super) fn is_selected_by_prefix(&self) -> bool {
-        self.is_default || self.is_demoted
+        self.is_default || self.is_near_equivalent
     }
 
     /// Whether it combines several properties of traffic.

@@ -48,7 +48,7 @@ impl Scenarios<'_> {
                     && combination.position == Position::LastOfKey
                     && step.events.contains(&self.service.target_event())
                     && !matrix.can_lose_ack(combination);
-                candidate.is_demoted |= candidate.is_default;
+                candidate.is_near_equivalent |= candidate.is_default;
                 candidate.is_default &= !self.repeats_crash_at_effect(matrix, combination);
                 candidates.extend(is_repeated.then_some(candidate));
             }

@@ -94,7 +94,7 @@ impl Scenarios<'_> {
             let is_distinct =
                 !has_crash || properties.iter().any(|one| matches!(one, Backlog | Concurrent));
             mix.is_default = is_usual && is_distinct && !is_premature;
-            mix.is_demoted = is_usual && !is_distinct && !is_premature;
+            mix.is_near_equivalent = is_usual && !is_distinct && !is_premature;
             mix.is_premature = is_premature;
             mix.traffic.iter_mut().for_each(|run| run.is_mixed = is_mixed);
             candidates.push(mix);
