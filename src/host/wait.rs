@@ -57,7 +57,6 @@ impl Deadline {
 
     /// Like progress, but the hard limit starts again too. Work that has a fixed number of
     /// milestones still ends, however slow the machine is.
-    #[cfg(any(test, feature = "servers"))]
     pub(crate) fn note_milestone(&self) {
         let limit = self.extension * 2;
         let renewed = Instant::now() + limit * MAX_DEADLINE_FACTOR - self.postponement();
@@ -72,7 +71,6 @@ impl Deadline {
     }
 
     /// Gives back time that the work could not use, in total up to three times the limit.
-    #[cfg(any(test, feature = "servers"))]
     pub(crate) fn postpone(&self, lost: Duration) {
         let limit = self.extension * 2;
         let mut total = self.postponement.lock();
@@ -80,7 +78,6 @@ impl Deadline {
     }
 
     /// A deadline at `end` that is postponed together with this one, but ignores progress.
-    #[cfg(any(test, feature = "servers"))]
     pub(crate) fn timer(&self, end: Instant) -> Self {
         let postponement = Arc::clone(&self.postponement);
         Self { postponement, ..Self::from(end - self.postponement()) }

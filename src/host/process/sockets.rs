@@ -25,14 +25,12 @@ const CLOSED: &str = "07";
 /// No process holds such a socket, and a busy machine has thousands.
 const TIME_WAIT: &str = "06";
 
-#[cfg(feature = "servers")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Transport {
     Tcp,
     Udp,
 }
 
-#[cfg(feature = "servers")]
 impl Transport {
     /// Its tables, and the state of a listener in them.
     fn tables(self) -> ([&'static str; 2], &'static str) {
@@ -70,7 +68,6 @@ impl SocketOwner {
     }
 
     /// An owner that is known without its socket, because it has an address of its own.
-    #[cfg(feature = "servers")]
     pub(crate) fn tagged(tag: String) -> Self {
         Self { inode: 0, tag: Some(tag) }
     }
@@ -163,7 +160,6 @@ fn inode_from_tables(process: &Path, wanted: Socket) -> Option<u64> {
 }
 
 /// The open sockets in the network namespace of a process, except those that the runner holds.
-#[cfg(feature = "servers")]
 fn sockets_beside(process: &Path) -> Vec<Socket> {
     let mut entries: Vec<(u64, Socket)> = connected_sockets(process, "").collect();
     let runner_inodes = socket_inodes(std::process::id());
@@ -192,7 +188,6 @@ fn connected_sockets(process: &Path, filter: &str) -> impl Iterator<Item = (u64,
 }
 
 /// The addresses of the listening sockets in the network namespace of a process.
-#[cfg(feature = "servers")]
 pub(crate) fn listeners_beside(process: &Path, transport: Transport) -> Vec<SocketAddr> {
     let (tables, state) = transport.tables();
     let address = |line: &str| {
@@ -203,7 +198,6 @@ pub(crate) fn listeners_beside(process: &Path, transport: Transport) -> Vec<Sock
 }
 
 /// The inode and the address of each socket of the runner's network that listens on a port.
-#[cfg(feature = "servers")]
 pub(super) fn listeners_on(port: u16, transport: Transport) -> Vec<(u64, IpAddr)> {
     use std::io::{BufRead, BufReader};
     let mut listeners = Vec::new();
@@ -235,7 +229,6 @@ pub(super) fn inode_at(link: &Path) -> Option<u64> {
 
 /// The number of open TCP and UDP sockets in the network namespace of a process. Listing them takes
 /// far longer, because the kernel then searches a table for all namespaces.
-#[cfg(feature = "servers")]
 pub(crate) fn count_sockets_beside(process: &Path) -> u64 {
     let statistics: String = read_tables(process, ["sockstat", "sockstat6"]).collect();
     // `TCP: inuse 3 orphan 0 ...`
@@ -244,12 +237,10 @@ pub(crate) fn count_sockets_beside(process: &Path) -> u64 {
 }
 
 /// The TCP ports of the runner's network on which a process listens.
-#[cfg(feature = "servers")]
 pub(crate) fn listening_ports(pid: u32) -> BTreeSet<u16> {
     listening_addresses(pid).iter().map(SocketAddr::port).collect()
 }
 
-#[cfg(feature = "servers")]
 pub(crate) fn listening_addresses(pid: u32) -> BTreeSet<SocketAddr> {
     let inodes = socket_inodes(pid);
     let own_address = |line: &str| {
@@ -406,7 +397,6 @@ mod tests {
     }
 
     #[test]
-    #[cfg(feature = "servers")]
     fn listeners_count_as_open_sockets() {
         let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").expect("a port"));
         assert!(count_sockets_beside(Path::new(RUNNER)) >= listeners.len() as u64);

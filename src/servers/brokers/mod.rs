@@ -3,28 +3,18 @@
 //! a worker's group, commit or leave a durable cursor, because that would disturb the test.
 //! Only their `copies` modules publish, as a fault.
 
-#[cfg(feature = "servers")]
 mod adapters;
-#[cfg(feature = "servers")]
 pub(crate) mod derived_names;
-#[cfg(feature = "servers")]
 pub(crate) mod external;
-#[cfg(feature = "servers")]
 pub(crate) mod input_topics;
-#[cfg(feature = "servers")]
 pub(crate) mod kafka;
-#[cfg(feature = "servers")]
 pub(crate) mod pulsar;
-#[cfg(feature = "servers")]
 pub(crate) mod schemas;
-#[cfg(feature = "servers")]
 mod timeouts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-#[cfg(feature = "servers")]
 pub(crate) use adapters::InvalidSetting;
-#[cfg(feature = "servers")]
 pub use adapters::{connect, server_spec};
 use async_trait::async_trait;
 
@@ -164,7 +154,6 @@ pub trait Broker: Send + Sync {
     ) -> Result<Cursor, BrokerError>;
 
     /// One cursor for the source topics of all `inputs`, as if they were partitions of one topic.
-    #[cfg(feature = "servers")]
     async fn joint_cursor(&self, inputs: &[UnitNames], group: &str) -> Result<Cursor, BrokerError> {
         let mut cursors = Vec::new();
         for names in inputs {
@@ -224,7 +213,6 @@ pub trait Broker: Send + Sync {
 }
 
 /// A rewind took effect if every group has a backlog again.
-#[cfg(feature = "servers")]
 async fn confirm_rewind(
     broker: &impl Broker,
     names: &UnitNames,

@@ -128,7 +128,6 @@ impl TcpProxy {
     }
 
     /// Opens a second port for the same server and units.
-    #[cfg(feature = "servers")]
     pub(crate) async fn listen_also_on(&self, port: u16) -> Result<Self, EnvError> {
         // `localhost` can resolve to ::1 first, where another server would get the connections.
         let ipv6 = TcpListener::bind((std::net::Ipv6Addr::LOCALHOST, port)).await.map(drop);
@@ -147,7 +146,6 @@ impl TcpProxy {
 
     /// Accepts connections for the same server and units from another source. `identify` gets the
     /// address of each client, which is disconnected if it returns `None`.
-    #[cfg(feature = "servers")]
     pub(crate) fn serve_also(
         &self,
         incoming: Incoming,
@@ -158,14 +156,12 @@ impl TcpProxy {
     }
 
     /// Returns once the port is free.
-    #[cfg(feature = "servers")]
     pub(crate) async fn close(mut self) {
         self.task.abort();
         let _ = (&mut self.task).await;
     }
 
     /// Lets the server find out which process each connection comes from.
-    #[cfg(feature = "servers")]
     pub(crate) fn record_tags_in(&self, client_tags: Arc<ClientTags>) {
         let _ = self.shared.client_tags.set(client_tags);
     }

@@ -3,7 +3,6 @@
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-#[cfg(feature = "servers")]
 use crate::wire::Dissector;
 
 /// A TCP stream, or a layer on one, such as TLS.
@@ -25,7 +24,6 @@ impl Transport for tokio_rustls::TlsStream<TcpStream> {
     }
 }
 
-#[cfg(feature = "servers")]
 pub(crate) struct OpenConnection {
     pub client: Box<dyn Transport>,
     pub server: Box<dyn Transport>,
@@ -33,7 +31,6 @@ pub(crate) struct OpenConnection {
     pub dissector: Box<dyn Dissector>,
 }
 
-#[cfg(feature = "servers")]
 impl OpenConnection {
     pub(crate) fn plain(
         client: TcpStream,

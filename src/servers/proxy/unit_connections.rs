@@ -274,7 +274,6 @@ pub(super) struct ConnectionControl {
 
 impl ConnectionControl {
     /// For a store's client that is not under test.
-    #[cfg(feature = "servers")]
     pub(crate) fn without_faults() -> Self {
         let unit = Arc::new(UnitConnections::new(None, Box::new(NoFaults)));
         let conditions = unit.conditions.subscribe();

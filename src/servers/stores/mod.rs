@@ -7,10 +7,8 @@ mod fuzz;
 mod mysql;
 pub(crate) mod opaque;
 mod redis;
-#[cfg(feature = "servers")]
 mod server;
 
-#[cfg(feature = "servers")]
 pub(crate) use self::server::{Store, StoreServer};
 use crate::wire::{Direction, Dissector};
 
@@ -29,6 +27,5 @@ pub(crate) struct StoreProtocol {
     #[cfg_attr(not(test), allow(dead_code))]
     pub dissector: fn() -> Box<dyn Dissector>,
     /// Is called once for each server of a unit, and does not connect yet.
-    #[cfg(feature = "servers")]
     pub attach: fn(server: StoreServer) -> std::sync::Arc<dyn Store>,
 }

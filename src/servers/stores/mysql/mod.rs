@@ -10,7 +10,6 @@ mod login;
 mod packet;
 mod parameters;
 mod response;
-#[cfg(feature = "servers")]
 mod server;
 mod session;
 mod sql;
@@ -28,6 +27,5 @@ pub(super) const MYSQL: StoreProtocol = StoreProtocol {
         direction == Direction::ToWorker && login::Greeting::parse(first_bytes).is_some()
     },
     dissector: || Box::<MysqlDissector>::default(),
-    #[cfg(feature = "servers")]
     attach: |server| std::sync::Arc::new(server::MysqlStore::new(server)),
 };

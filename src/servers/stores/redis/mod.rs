@@ -9,7 +9,6 @@ mod dissector;
 mod errors;
 mod keys;
 mod resp;
-#[cfg(feature = "servers")]
 mod server;
 mod usage;
 
@@ -27,7 +26,6 @@ pub(super) const REDIS: StoreProtocol = StoreProtocol {
             && (matches!(first_bytes, [b'*', b'1'..=b'9', ..]) || is_inline_command(first_bytes))
     },
     dissector: || Box::<RedisDissector>::default(),
-    #[cfg(feature = "servers")]
     attach: |server| std::sync::Arc::new(server::RedisStore::new(server)),
 };
 
