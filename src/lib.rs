@@ -17,6 +17,8 @@
 // The futures of a unit's phases nest deeper than the default allows in a release build.
 #![recursion_limit = "256"]
 #![warn(unreachable_pub)]
+// Clippy also checks the library without its tests, and there it denies `unwrap`.
+#![cfg_attr(test, allow(clippy::unwrap_used))]
 // Only the runner uses many items of the pure modules. The full build finds what is really unused.
 #![cfg_attr(
     any(checks_only, not(feature = "servers")),

@@ -204,7 +204,6 @@ impl<B: Broker> Broker for TimeoutBroker<B> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::io::Read;
     use std::net::TcpListener;
     use std::time::Instant;

@@ -118,7 +118,6 @@ fn partitions(body: &mut BodyReader<'_>, index: &EventIndex) -> Option<Partition
 
 #[cfg(all(test, feature = "servers"))]
 mod tests {
-    #![allow(clippy::unwrap_used)]
 
     use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
     use kafka_protocol::messages::{

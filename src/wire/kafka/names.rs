@@ -154,7 +154,6 @@ fn fetched_positions(body: &mut BodyReader<'_>, index: &EventIndex) -> Option<Ve
 
 #[cfg(all(test, feature = "servers"))]
 mod tests {
-    #![allow(clippy::unwrap_used)]
 
     use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
     use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};

@@ -1,7 +1,5 @@
 //! Decodes the proxy's error responses with an independent codec, in every version that it has.
 
-#![allow(clippy::unwrap_used)]
-
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};

@@ -102,7 +102,6 @@ fn member_settings(
 
 #[cfg(all(test, feature = "servers"))]
 mod tests {
-    #![allow(clippy::unwrap_used)]
 
     use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
     use kafka_protocol::messages::{

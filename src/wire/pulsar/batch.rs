@@ -61,7 +61,6 @@ pub(crate) fn decode_key(key: String, is_base64: bool) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use proptest::prelude::*;
 
     use super::*;

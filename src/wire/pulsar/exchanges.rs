@@ -63,7 +63,6 @@ fn error_code(command_type: u64, body: &[Field<'_>]) -> Option<i16> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
 
     use super::*;
     use crate::names::BrokerKind;

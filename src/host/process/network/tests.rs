@@ -1,5 +1,4 @@
 //! Runs a client with a closed network against servers on the loopback.
-#![allow(clippy::unwrap_used)]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Read};

@@ -1,5 +1,4 @@
 //! Runs the relay as a child process, without a container.
-#![allow(clippy::unwrap_used)]
 
 use std::fs;
 use std::os::unix::fs::symlink;

@@ -76,7 +76,6 @@ fn replace_if_unknown(code: &mut i16) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 
     use super::super::kafka::{decode_response, encode_frame};

@@ -31,7 +31,6 @@ pub(super) fn remove_unrequested(request: &[u8], response: Bytes) -> Bytes {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use kafka_protocol::messages::ResponseHeader;
     use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
     use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};

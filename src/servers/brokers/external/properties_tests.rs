@@ -1,5 +1,4 @@
 //! Tests a client's properties and truststore as the description of a cluster.
-#![allow(clippy::unwrap_used)]
 
 use std::fs;
 use std::io::{Error, Result};

@@ -1,5 +1,4 @@
 //! Tests of the cluster file, SCRAM and the gateway that need no broker.
-#![allow(clippy::unwrap_used)]
 
 use std::path::Path;
 use std::time::Duration;

@@ -220,7 +220,6 @@ fn variable_name(property: &str) -> Result<String, InvalidSetting> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::host::containers::spec::ClusterMember;
 

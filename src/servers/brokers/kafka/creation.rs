@@ -161,7 +161,6 @@ fn fit(topic: &mut CreatableTopic, broker_count: i16) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
 
     use bytes::Bytes;
     use kafka_protocol::messages::MetadataRequest;

@@ -100,7 +100,6 @@ fn metadata_levels(response: &ApiVersionsResponse) -> Option<Levels> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use kafka_protocol::messages::api_versions_response::{
         FinalizedFeatureKey, SupportedFeatureKey,
     };

@@ -252,7 +252,6 @@ fn completed_records(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::collections::BTreeMap;
 
     use kafka_protocol::messages::read_share_group_state_response::{

@@ -92,7 +92,6 @@ pub(super) fn summarize(response: &ApiVersionsResponse) -> Result<String, Reques
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use kafka_protocol::messages::api_versions_response::ApiVersion;
 
     use super::*;

@@ -264,7 +264,6 @@ pub(super) fn broker_error(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::io::{Read, Write};
     use std::net::TcpListener;
 

@@ -1,5 +1,4 @@
 //! Tests the observer's admin requests against a mock of Pulsar's REST API.
-#![allow(clippy::unwrap_used)]
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};

@@ -183,7 +183,6 @@ fn validate(key: &str, value: &str) -> Result<(), &'static str> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     const PORTS: ServerAddresses =

@@ -290,7 +290,6 @@ fn log_entry(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use reqwest::header::{HeaderName, HeaderValue};
 
     use super::*;

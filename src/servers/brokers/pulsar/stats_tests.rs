@@ -1,7 +1,5 @@
 //! Tests `stats` with responses recorded from live servers, and with malformed text.
 
-#![allow(clippy::unwrap_used)]
-
 use super::*;
 
 fn internal(last: &str, ledgers: &[(u64, i64)], cursors: &[(&str, &str, &str)]) -> InternalStats {

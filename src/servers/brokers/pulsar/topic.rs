@@ -189,7 +189,6 @@ pub(super) fn topic_path<'b>(topic: &'b str, suffix: &[&'b str]) -> Vec<&'b str>
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::io::{Read, Write};
     use std::net::TcpListener;
 

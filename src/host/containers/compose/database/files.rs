@@ -142,7 +142,6 @@ fn add_tree(source: PathBuf, path: PathBuf, entries: &mut Vec<Entry>) -> io::Res
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
 
     use serde_json::json;
 

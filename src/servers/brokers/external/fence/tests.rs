@@ -1,5 +1,4 @@
 //! Tests which requests the fence admits, and that the gateway forwards no other.
-#![allow(clippy::unwrap_used)]
 
 use std::path::Path;
 use std::sync::{Arc, OnceLock, mpsc};

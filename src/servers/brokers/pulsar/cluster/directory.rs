@@ -128,7 +128,6 @@ fn first_broker(nodes: &BTreeSet<PulsarNode>) -> Option<PulsarNode> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::io::{Read, Write};
     use std::net::TcpListener;
 

@@ -156,7 +156,6 @@ pub(crate) fn initialize_command(member: &ClusterMember) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::collections::BTreeSet;
 
     use regex::Regex;
