@@ -153,14 +153,6 @@ impl History {
         self.records.iter().map(|record| &record.event)
     }
 
-    /// The events of the workload, in their planned order.
-    pub(crate) fn planned_events(&self) -> impl Iterator<Item = &PlannedEvent> {
-        self.events().filter_map(|event| match event {
-            Event::Planned(planned) => Some(planned),
-            _ => None,
-        })
-    }
-
     /// The ids of the events in a set. A slice returns only the events that it contains.
     pub(crate) fn event_ids(&self, set: EventSet) -> BTreeSet<String> {
         let is_in_slice = |id: &String| {
@@ -189,10 +181,8 @@ impl History {
     /// Maps each event that triggered a fault to the ids of those faults.
     pub(crate) fn affected_events(&self) -> BTreeMap<String, Vec<String>> {
         let mut faults_by_event: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for event in self.global_events() {
-            if let Event::Fault(step) = event
-                && let FaultStage::Triggered { event: Some(id), .. } = &step.stage
-            {
+        for step in self.all_fault_steps() {
+            if let FaultStage::Triggered { event: Some(id), .. } = &step.stage {
                 faults_by_event.entry(id.clone()).or_default().push(step.fault.clone());
             }
         }

@@ -8,6 +8,7 @@ pub(crate) mod history;
 mod index;
 pub(crate) mod limits;
 mod parse_cache;
+mod payloads;
 pub(crate) mod recorder;
 pub(crate) mod secrets;
 mod slices;

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::checks::{Finding, format_count};
 use crate::evidence::History;
-use crate::evidence::event::{AttestedComponent, Event};
+use crate::evidence::event::AttestedComponent;
 use crate::names::identity::UnitId;
 use crate::names::setup_failure::SetupFailure;
 use crate::names::{Cause, EvidenceSource, Outcome, ServerKind};
@@ -364,18 +364,16 @@ fn rerun_command(cell: &Cell, run: &RunRecord) -> String {
 
 /// The version that the runner read from the server. A self-reported one does not count.
 pub(super) fn server_version(history: Option<&History>, kind: ServerKind) -> Option<String> {
-    history?.events().find_map(|event| match event {
-        Event::Attested(attested) if attested.subject == AttestedComponent::Server(kind) => {
-            (attested.grade != EvidenceSource::Claimed).then(|| attested.version.clone())
-        }
-        _ => None,
+    history?.attested_versions().find_map(|attested| {
+        let is_of_server = attested.subject == AttestedComponent::Server(kind);
+        (is_of_server && attested.grade != EvidenceSource::Claimed)
+            .then(|| attested.version.clone())
     })
 }
 
 /// The version that the workers with this client pin reported. Others may have an older client.
 pub(super) fn client_version(history: Option<&History>, client: &ClientPin) -> Option<String> {
-    history?.events().find_map(|event| {
-        let Event::Attested(attested) = event else { return None };
+    history?.attested_versions().find_map(|attested| {
         let AttestedComponent::Client { library, .. } = &attested.subject else { return None };
         let is_pinned = *library == client.library && attested.pin == client.version;
         is_pinned.then(|| attested.version.clone())

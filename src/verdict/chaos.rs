@@ -177,8 +177,7 @@ fn decisive_moment(
 
 /// The ids of the faults that were injected at a frame with this event, or published it again.
 fn faults_at_event<'a>(history: &'a History, event: &String) -> BTreeSet<&'a String> {
-    let faults = history.global_events().filter_map(|record| {
-        let Event::Fault(step) = record else { return None };
+    let faults = history.all_fault_steps().filter_map(|step| {
         let is_at_event = match &step.stage {
             FaultStage::FrameInjected { events, .. } => events.contains(event),
             FaultStage::Republished { event: republished, .. } => republished == event,

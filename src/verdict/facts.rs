@@ -16,7 +16,6 @@ use crate::checks::events::hot_loop::{DeliveryStats, HotLoop};
 use crate::checks::events::outages::{OutageMetrics, measure_outages};
 use crate::checks::{AlwaysOn, CheckSpec, Finding, merge_slices};
 use crate::evidence::History;
-use crate::evidence::event::Event;
 use crate::evidence::source::{LoadError, LoadedHistory};
 use crate::names::EventSet;
 use crate::names::event_id::event_id;
@@ -162,10 +161,7 @@ fn run_checks(unit: &Unit, history: &History) -> Vec<Finding> {
 
 /// The events whose records the receipts need.
 fn events_for_receipts(unit: &Unit, history: &History) -> Vec<String> {
-    let probed = history.global_events().filter_map(|event| match event {
-        Event::Probe(probe) => Some(probe.event.clone()),
-        _ => None,
-    });
+    let probed = history.fault_probes().map(|probe| probe.event.clone());
     let targeted = unit.scope.faults.iter().filter_map(|fault| fault.target_event());
     history.affected_events().into_keys().chain(probed).chain(targeted.map(event_id)).collect()
 }

@@ -210,10 +210,10 @@ impl Backlog {
 
 /// A pause that the runner has proven to be a stall. Its times are not measured again.
 fn recorded_stall(history: &History) -> Option<Stall> {
-    history.global_events().find_map(|event| match event {
-        Event::Decided(Decision::Stalled(
-            stall @ (Stall::Pause { .. } | Stall::RedeliveryLoop { .. }),
-        )) => Some(*stall),
+    history.decisions().find_map(|decision| match *decision {
+        Decision::Stalled(stall @ (Stall::Pause { .. } | Stall::RedeliveryLoop { .. })) => {
+            Some(stall)
+        }
         _ => None,
     })
 }

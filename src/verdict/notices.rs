@@ -18,7 +18,6 @@ use crate::checks::spec::FaultSpec;
 use crate::checks::spec::admin::AdminAction;
 use crate::checks::{Extent, Finding, FindingResult};
 use crate::evidence::History;
-use crate::evidence::event::Event;
 use crate::evidence::source::HistorySource;
 use crate::names::{EvidenceSource, Role};
 use crate::plan::{Unit, UnitRole};
@@ -171,7 +170,7 @@ pub(super) fn of_unit(
 ) -> Vec<UnitNotice> {
     let Some(spec) = unit.state_check() else { return Vec::new() };
     // The histories of older releases have no interactions, and keep their reports.
-    let has_interactions = history.events().any(|event| matches!(event, Event::Interacted(_)));
+    let has_interactions = history.interactions().next().is_some();
     let has_rules = !spec.deny.is_empty() || !spec.defaults.is_empty();
     if !has_interactions && !unit.has_bad_message() && !has_rules {
         return Vec::new();

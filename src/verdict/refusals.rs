@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
 use super::validity::EvidenceProblem;
 use crate::evidence::History;
-use crate::evidence::event::Event;
 use crate::evidence::event::refusal::RefusedAddress;
 use crate::names::{Cause, Outcome};
 use crate::plan::Cell;
@@ -27,16 +26,9 @@ pub(crate) enum Obstacle {
     UnusableService,
 }
 
-fn recorded(history: &History) -> impl Iterator<Item = &RefusedAddress> {
-    history.global_events().filter_map(|event| match event {
-        Event::Refused(refusal) => Some(refusal),
-        _ => None,
-    })
-}
-
 /// Whether an effect of one of a unit's events may be missing.
 pub(crate) fn may_hide_effect(history: &History) -> bool {
-    recorded(history).any(RefusedAddress::may_hide_effect)
+    history.refused_addresses().any(RefusedAddress::may_hide_effect)
 }
 
 pub(super) fn problem(history: &History) -> Option<EvidenceProblem> {
@@ -61,7 +53,7 @@ impl Refusals {
     pub(super) fn of(cell: &Cell, units: &JudgedUnits<'_>, outcome: Outcome) -> Self {
         let judged = Vec::from_iter(cell.unit_ids().filter_map(|id| units.get(id.as_str())));
         let histories = judged.iter().filter_map(|unit| unit.history.as_ref());
-        let addresses = distinct(histories.flat_map(recorded));
+        let addresses = distinct(histories.flat_map(History::refused_addresses));
         let obstacle = if outcome != Outcome::Inconclusive {
             None
         } else if addresses.iter().any(RefusedAddress::may_hide_effect) {
@@ -87,7 +79,7 @@ impl Refusals {
 }
 
 fn is_unusable_after_refusal(run: &JudgedUnit<'_>) -> bool {
-    let mut refused = run.history.iter().flat_map(recorded);
+    let mut refused = run.history.iter().flat_map(History::refused_addresses);
     run.unit.faults.is_empty()
         && refused.any(|refusal| !refusal.ignored)
         && match run.status(&BTreeSet::new()) {

@@ -18,8 +18,8 @@ use crate::checks::script::{self, Setup, ShareGroup};
 use crate::checks::spec::script::{Action, Script};
 use crate::checks::{Finding, FindingResult};
 use crate::evidence::History;
+use crate::evidence::event::ReadKind;
 use crate::evidence::event::script::ScriptRecord;
-use crate::evidence::event::{Event, ReadKind};
 use crate::names::{
     BrokerKind, CallOutcome, Cause, EventSet, EvidenceSource, ServerKind, TopicRole,
 };
@@ -118,13 +118,6 @@ fn discarded_events(script: &Script, history: &History) -> BTreeSet<String> {
     discarded.map(|(planned, _)| planned.event.clone()).collect()
 }
 
-fn script_records(history: &History) -> impl Iterator<Item = &ScriptRecord> {
-    history.events().filter_map(|event| match event {
-        Event::Script(record) => Some(record),
-        _ => None,
-    })
-}
-
 /// What became of the events that the script sent.
 #[derive(Default)]
 struct Observations<'a> {
@@ -150,7 +143,7 @@ impl<'a> Observations<'a> {
         let log = history.log_entries(TopicRole::Source, ReadKind::Final).unwrap_or_default();
         let logged = log.into_iter().filter_map(|entry| entry.event.as_deref()).collect();
         let mut observed = Self { logged, dead_letters, ..Self::default() };
-        for record in script_records(history) {
+        for record in history.script_records() {
             match record {
                 ScriptRecord::Invoked(call) => {
                     observed.sent.extend(call.events.iter().map(String::as_str));

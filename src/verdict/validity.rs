@@ -167,8 +167,7 @@ fn reported_versions<'a>(
     pins: &'a [Pin],
     history: &'a History,
 ) -> impl Iterator<Item = (Option<&'a Process>, &'a str)> {
-    history.global_events().filter_map(move |event| {
-        let Event::Attested(attested) = event else { return None };
+    history.attested_versions().filter_map(move |attested| {
         match (&attested.subject, &pin.subject) {
             (AttestedComponent::Server(kind), PinSubject::Server(pinned)) if kind == pinned => {
                 Some((None, attested.version.as_str()))
@@ -373,10 +372,8 @@ fn unhealed_faults(history: &History, faults: &[FaultReport]) -> Vec<EvidencePro
     for fault in faults.iter().filter(|fault| fault.healed == Some(false)) {
         report(format!("{} was not confirmed healed", format_fault(&fault.id)));
     }
-    for event in history.events() {
-        if let Event::Fault(step) = event
-            && let FaultStage::Healed { proof, verified: false } = &step.stage
-        {
+    for step in history.all_fault_steps() {
+        if let FaultStage::Healed { proof, verified: false } = &step.stage {
             report(format!("{} was not healed: {proof}", format_fault(&step.fault)));
         }
     }

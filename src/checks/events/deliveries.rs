@@ -250,9 +250,8 @@ fn in_flight_deliveries<'a>(history: &'a History, event: &str) -> Vec<InFlightDe
             FaultStage::Killed { process: killed, .. } => killed == process,
             _ => false,
         });
-        let stayed_unacked = history.global_events().any(|global| {
-            matches!(global, Event::Probe(after)
-                if after.fault == probe.fault && shows_unacked(after, ProbeTiming::After, event))
+        let stayed_unacked = history.fault_probes().any(|after| {
+            after.fault == probe.fault && shows_unacked(after, ProbeTiming::After, event)
         });
         // The proxy can forward a held ACK after its sender is killed. No redelivery follows then.
         let ack_was_forwarded =

@@ -33,10 +33,7 @@ impl Check for GivesUpSpec {
         let expected =
             format!("{worker} to exit with a fatal error before receiving any event (set `{of}`)");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Claimed);
-        let started = history.events().filter_map(|event| match event {
-            Event::WorkerStarted { process, .. } if process.belongs_to(worker) => Some(process),
-            _ => None,
-        });
+        let started = history.processes().filter(|process| process.belongs_to(worker));
         let errors: Vec<Option<&str>> =
             started.map(|process| fatal_error(history, process)).collect();
         let Some(&last_error) = errors.last() else {

@@ -14,7 +14,7 @@ use crate::checks::queries::{
 use crate::checks::{Bound, Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::{Event, FaultStage, ReadKind};
+use crate::evidence::event::{FaultStage, ReadKind};
 use crate::names::{CallOutcome, EventSet, EvidenceSource, Operation, Position, TopicRole};
 
 /// Counts the copies of each event in a topic, including those from aborted transactions.
@@ -174,20 +174,15 @@ fn counters_survived_faults(history: &History) -> bool {
         Cut, FrameInjected, Frozen, Healed, Held, Killed, ServerBack, ServerDown, Signalled,
         Slowed, Triggered,
     };
-    history.events().all(|event| match event {
-        Event::Fault(step) => match &step.stage {
-            Triggered { .. } | Signalled { .. } | Killed { .. } | Frozen { .. } | Held { .. } => {
-                true
-            }
-            FrameInjected { .. } | Cut { .. } | Slowed { .. } | ServerBack { .. } => true,
-            // A paused server keeps its counters, but a stopped one loses them.
-            ServerDown { then, .. } => then.paused,
-            Healed { .. } => history.fault_steps(&step.fault).any(|(_, stage)| {
-                matches!(stage, Frozen { .. } | Cut { .. } | Slowed { .. } | ServerDown { .. })
-            }),
-            _ => false,
-        },
-        _ => true,
+    history.all_fault_steps().all(|step| match &step.stage {
+        Triggered { .. } | Signalled { .. } | Killed { .. } | Frozen { .. } | Held { .. } => true,
+        FrameInjected { .. } | Cut { .. } | Slowed { .. } | ServerBack { .. } => true,
+        // A paused server keeps its counters, but a stopped one loses them.
+        ServerDown { then, .. } => then.paused,
+        Healed { .. } => history.fault_steps(&step.fault).any(|(_, stage)| {
+            matches!(stage, Frozen { .. } | Cut { .. } | Slowed { .. } | ServerDown { .. })
+        }),
+        _ => false,
     })
 }
 

@@ -39,11 +39,7 @@ pub(crate) struct ClientSuccess {
 
 /// The confirmed publishes and the deliveries of a history. Empty unless a server was down.
 pub(crate) fn client_successes(history: &History) -> Vec<ClientSuccess> {
-    let is_outage = |event: &Event| match event {
-        Event::Fault(step) => matches!(step.stage, FaultStage::ServerDown { .. }),
-        _ => false,
-    };
-    if !history.global_events().any(is_outage) {
+    if !history.all_fault_steps().any(|step| matches!(step.stage, FaultStage::ServerDown { .. })) {
         return Vec::new();
     }
     let non_consumers = non_consumer_processes(history);

@@ -129,12 +129,9 @@ struct RedriverCrash {
 
 fn redriver_crashes(history: &History) -> Vec<RedriverCrash> {
     let probes = |when: ProbeTiming| {
-        history.events().filter_map(move |event| match event {
-            Event::Probe(probe) if probe.when == when && hit_redriver(history, &probe.fault) => {
-                Some((probe, probe.redriven?))
-            }
-            _ => None,
-        })
+        let timed = history.fault_probes().filter(move |probe| probe.when == when);
+        let of_redriver = timed.filter(|probe| hit_redriver(history, &probe.fault));
+        of_redriver.filter_map(|probe| Some((probe, probe.redriven?)))
     };
     let mut crashes = Vec::new();
     for (probe, before) in probes(ProbeTiming::Before) {

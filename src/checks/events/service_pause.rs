@@ -51,17 +51,11 @@ fn first_work_us(history: &History, id: &str) -> Option<u64> {
         _ => None,
     });
     let (delivered_us, _) = deliveries.clone().next()?;
-    let steps = || {
-        history.events().filter_map(|event| match event {
-            Event::Traced(step) => Some(step),
-            _ => None,
-        })
-    };
-    let work = steps().filter(|step| {
+    let work = history.traced_steps().filter(|step| {
         step.event == id
             && matches!(step.action, TracedAction::Commit | TracedAction::Publish)
             && deliveries.clone().any(|(_, receiver)| *receiver == step.process)
     });
-    let skipped_us = steps().any(|step| step.first_us >= delivered_us).then_some(delivered_us);
-    work.map(|step| step.first_us).min().or(skipped_us)
+    let goes_on = history.traced_steps().any(|step| step.first_us >= delivered_us);
+    work.map(|step| step.first_us).min().or(goes_on.then_some(delivered_us))
 }

@@ -25,8 +25,7 @@ fn heartbeat_tables(history: &History) -> impl Iterator<Item = &String> {
 /// An ignored table has no snapshots, so only its statements can show a heartbeat.
 fn tables_written_at_rest(history: &History) -> impl Iterator<Item = &String> {
     let mut is_at_rest_by_table = BTreeMap::new();
-    for event in history.global_events() {
-        let Event::Interacted(observed) = event else { continue };
+    for observed in history.interactions() {
         let request = &observed.interaction;
         let is_write =
             request.dependency == Dependency::Database && request.operation == Operation::Write;

@@ -56,16 +56,9 @@ pub(crate) fn queries(spec: &StateSpec) -> &[String] {
     if spec.withheld.is_none() && spec.unsent.is_empty() { &spec.expect } else { &[] }
 }
 
-fn results(history: &History) -> impl Iterator<Item = &QueryResult> {
-    history.events().filter_map(|event| match event {
-        Event::Queried(result) => Some(result),
-        _ => None,
-    })
-}
-
 /// The queries that returned rows.
 pub(crate) fn violations(history: &History) -> impl Iterator<Item = &QueryResult> {
-    results(history).filter(|result| result.row_count > 0)
+    history.query_results().filter(|result| result.row_count > 0)
 }
 
 /// Such as "`SELECT …` returns 2 rows".
@@ -84,7 +77,7 @@ pub(crate) fn examine(spec: &StateSpec, history: &History) -> Option<Finding> {
     let expected = String::from("no rows from any query");
     let mut tally = Tally::new(CHECK, expected, EvidenceSource::Database);
     for index in 0..query_count {
-        let Some(result) = results(history).find(|result| result.index == index) else {
+        let Some(result) = history.query_results().find(|result| result.index == index) else {
             tally.mark_check_undecided(format!("query {} did not run", index + 1));
             continue;
         };

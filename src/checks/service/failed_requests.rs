@@ -75,10 +75,8 @@ pub(crate) fn may_follow_message(history: &History, write: &CommittedWrite) -> b
         (process.worker == writer.worker).then_some(record.at_us)
     });
     let Some(first_delivery_us) = first_delivery_us else { return false };
-    !history.events().any(|event| {
-        let Event::Committed(other) = event else { return false };
-        other.changes == write.changes && other.committed_us < first_delivery_us
-    })
+    let mut alike = history.committed_writes().filter(|other| other.changes == write.changes);
+    !alike.any(|other| other.committed_us < first_delivery_us)
 }
 
 /// The requests of which no attempt got a 2xx response.

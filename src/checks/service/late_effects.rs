@@ -123,8 +123,7 @@ fn footprint_times(history: &History, label: &str) -> Vec<u64> {
 /// When rows were updated or deleted.
 fn mark_times(history: &History, table: &Table) -> Option<Vec<u64>> {
     let label = table.label();
-    let times_us = history.events().filter_map(|event| {
-        let Event::Committed(write) = event else { return None };
+    let times_us = history.committed_writes().filter_map(|write| {
         let is_mark = commands(write, &label).iter().any(|command| *command != "INSERT");
         is_mark.then_some(write.committed_us)
     });

@@ -222,7 +222,7 @@ pub(super) fn pending_job(case: &Case<'_>) -> Option<Incomparable> {
     if case.all_differences().any(is_duplicate) {
         return None;
     }
-    match last_decision(history) {
+    match history.decisions().last() {
         Some(Decision::Finished(Finish::DueTimePassed { .. })) => return None,
         Some(Decision::GaveUp(reason @ GiveUp::DistantDueTime { .. })) => {
             return Some(Incomparable::GaveUp(reason.clone()));
@@ -244,18 +244,11 @@ pub(super) fn pending_job(case: &Case<'_>) -> Option<Incomparable> {
 
 /// For a run that differs, says why more time would not have helped, or might have.
 pub(super) fn lease_note(history: &History, names: SettingNames) -> Option<String> {
-    if let Some(Decision::Finished(Finish::DueTimePassed { column })) = last_decision(history) {
+    if let Some(Decision::Finished(Finish::DueTimePassed { column })) = history.decisions().last() {
         return Some(format!("the service stayed idle after the time in {column}"));
     }
     let polling = describe_polling(history)?;
     Some(format!("{polling}; if its leases last longer, raise {}", names.settle))
-}
-
-fn last_decision(history: &History) -> Option<&Decision> {
-    history.global_events().rev().find_map(|event| match event {
-        Event::Decided(decision) => Some(decision),
-        _ => None,
-    })
 }
 
 fn describe_polling(history: &History) -> Option<String> {

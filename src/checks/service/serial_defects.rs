@@ -46,13 +46,10 @@ pub(crate) fn has_stopped_at(
 /// The next message may then bring the missing ACK.
 pub(crate) fn may_defer_acks(history: &History) -> bool {
     let deliveries = history.planned_events().flat_map(|one| history.delivery_times(&one.event));
-    let acks = history.events().filter_map(|event| match event {
-        Event::Interacted(seen) if seen.interaction.operation == Operation::Acknowledge => {
-            Some(seen.last_us)
-        }
-        _ => None,
-    });
-    acks.max().zip(deliveries.max()).is_some_and(|(ack_us, delivery_us)| ack_us <= delivery_us)
+    let acks =
+        history.interactions().filter(|seen| seen.interaction.operation == Operation::Acknowledge);
+    let last_ack_us = acks.map(|seen| seen.last_us).max();
+    last_ack_us.zip(deliveries.max()).is_some_and(|(ack_us, delivery_us)| ack_us <= delivery_us)
 }
 
 /// An exit with code 0 before any delivery, of a service that has asked for messages.

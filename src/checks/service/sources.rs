@@ -12,7 +12,6 @@ use super::incomparable::Incomparable;
 use super::{Histories, StateSpec, recorded_tables, rows};
 use crate::checks::caveat::Caveat;
 use crate::evidence::History;
-use crate::evidence::event::Event;
 use crate::evidence::event::table::{Row, Table, TableKind, is_within};
 use crate::evidence::hashing::sha256_of;
 use crate::names::event_id::event_id;
@@ -52,8 +51,7 @@ pub(crate) fn store_alias(server: &str) -> String {
 
 /// Whether the commits in a probe's store were interactions, at which faults are injected.
 fn has_seen_commits(history: &History, probe: &Table) -> bool {
-    history.global_events().any(|event| {
-        let Event::Interacted(observed) = event else { return false };
+    history.interactions().any(|observed| {
         let request = &observed.interaction;
         observed.requests > 0
             && request.operation.is_durable()

@@ -74,13 +74,9 @@ fn describe_dependence((table, dependence): &(String, Dependence)) -> String {
 
 /// For an older plan, in which this is no risk.
 pub(crate) fn changed_body(history: &History) -> Option<Warning> {
-    history.events().find_map(|event| match event {
-        Event::HttpCall(call) if call.changes_body => Some(Warning::ChangedBody {
-            endpoint: call.endpoint.clone(),
-            events: call.events.iter().cloned().collect(),
-        }),
-        _ => None,
-    })
+    let call = history.http_calls().find(|call| call.changes_body)?;
+    let events = call.events.iter().cloned().collect();
+    Some(Warning::ChangedBody { endpoint: call.endpoint.clone(), events })
 }
 
 /// An exit of a service's process with a signal, or with a code other than 0.

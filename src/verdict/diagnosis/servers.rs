@@ -12,8 +12,7 @@ use crate::names::kafka_versions::{JOIN_GROUP, OLDEST_SERVED};
 use crate::plan::Unit;
 
 pub(super) fn refused_data(trace: &Trace<'_>) -> Option<LikelyCause> {
-    let refusal = trace.history.global_events().find_map(|event| {
-        let Event::Fault(step) = event else { return None };
+    let refusal = trace.history.all_fault_steps().find_map(|step| {
         let FaultStage::Refused { pin, .. } = &step.stage else { return None };
         Some(pin.clone())
     })?;

@@ -5,7 +5,6 @@ use super::step::Step;
 use super::trace::{Trace, sql_changes};
 use crate::checks::service::changes::TableChanges;
 use crate::evidence::History;
-use crate::evidence::event::Event;
 use crate::evidence::event::table::TableKind;
 use crate::evidence::event::trace::{RequestTarget, TracedAction, TracedStep, UNDEFINED_TABLE};
 use crate::names::interaction::Operation::{Acknowledge, Commit, Deliver, Write};
@@ -24,16 +23,14 @@ pub(super) fn missing_table(trace: &Trace<'_>, serial: &Trace<'_>) -> Option<Lik
 }
 
 fn undefined_table_errors(history: &History) -> impl Iterator<Item = &TracedStep> {
-    history.events().filter_map(|event| {
-        let Event::Traced(step) = event else { return None };
+    history.traced_steps().filter_map(|step| {
         let TracedAction::SqlError(code) = &step.action else { return None };
         UNDEFINED_TABLE.contains(&code.as_str()).then_some(step)
     })
 }
 
 fn statement_before(history: &History, error: &TracedStep) -> Option<String> {
-    let statements = history.events().filter_map(|event| {
-        let Event::Requested(request) = event else { return None };
+    let statements = history.traced_requests().filter_map(|request| {
         let RequestTarget::Statement(sql) = &request.target else { return None };
         let times = request.times_by_event.values().flatten().chain(&request.times_without_id);
         let sent_us = times.filter(|sent_us| **sent_us <= error.first_us).max()?;
@@ -53,8 +50,7 @@ pub(super) fn applied_duplicates(
         return None;
     }
     let commits = Vec::from_iter(trace.all_steps().filter(|step| step.is(Commit)));
-    trace.history.events().find_map(|event| {
-        let Event::Committed(write) = event else { return None };
+    trace.history.committed_writes().find_map(|write| {
         let changes = sql_changes(write);
         if !stored.iter().all(|table| changes.iter().any(|change| change.target == table.name)) {
             return None;

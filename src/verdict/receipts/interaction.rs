@@ -6,7 +6,7 @@ use super::{
 };
 use crate::checks::spec::interaction::{Action, InteractionFault};
 use crate::evidence::History;
-use crate::evidence::event::{Event, FaultStage};
+use crate::evidence::event::FaultStage;
 use crate::wire::refusal;
 
 pub(super) fn describe_trigger(spec: &InteractionFault) -> String {
@@ -78,11 +78,7 @@ fn confirm_outage(spec: &InteractionFault, stages: &Stages<'_>) -> Receipt {
 
 fn confirm_kill(spec: &InteractionFault, stages: &Stages<'_>, history: &History) -> Receipt {
     let killed = kill::confirm_step(stages)?;
-    let probe = history.events().find_map(|event| match event {
-        Event::Probe(probe) if probe.fault == spec.id => Some(probe),
-        _ => None,
-    });
-    match probe {
+    match history.fault_probes().find(|probe| probe.fault == spec.id) {
         None => Ok(killed),
         Some(probe) if probe.acked == Some(false) => {
             Ok(format!("{killed}; {} was unacknowledged at the broker", probe.event))

@@ -40,12 +40,8 @@ fn confirm_state(
     event: &str,
     history: &History,
 ) -> Receipt {
-    let probe = history.events().find_map(|recorded| match recorded {
-        Event::Probe(probe) if probe.fault == fault_id && probe.event == event => {
-            (probe.when == ProbeTiming::After).then_some(probe)
-        }
-        _ => None,
-    });
+    let mut probes = history.fault_probes().filter(|probe| probe.when == ProbeTiming::After);
+    let probe = probes.find(|probe| probe.fault == fault_id && probe.event == event);
     let Some(probe) = probe else {
         return Err(missing!("the state of {event} was not read after the kill"));
     };

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use super::script_records;
 use crate::checks::format_ids;
 use crate::checks::spec::script::{Action, Script, Step};
 use crate::evidence::History;
@@ -22,7 +21,7 @@ struct Injection<'a> {
 /// An optional fault that met no request has no receipt.
 pub(super) fn fault_reports(script: &Script, history: &History) -> Vec<FaultReport> {
     let mut injections = BTreeMap::new();
-    for record in script_records(history) {
+    for record in history.script_records() {
         match record {
             ScriptRecord::Invoked(invocation) if invocation.action.is_fault() => {
                 let injection = Injection {

@@ -18,7 +18,7 @@ use crate::checks::{Finding, FindingResult, format_count, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::trace::TracedAction;
 use crate::evidence::event::{
-    Event, FaultStage, FaultStep, ProbeTiming, Process, ReadKind, Record, SettleStep,
+    Event, FaultStage, ProbeTiming, Process, ReadKind, Record, SettleStep,
 };
 use crate::names::Operation;
 use crate::names::event_id::event_id;
@@ -224,8 +224,8 @@ impl<'a> ServiceTimeline<'a> {
 
 /// The processes whose exit is already a stage of a fault.
 fn killed_processes(history: &History) -> BTreeSet<&Process> {
-    let killed = history.global_events().filter_map(|event| match event {
-        Event::Fault(FaultStep { stage: FaultStage::Killed { process, .. }, .. }) => Some(process),
+    let killed = history.all_fault_steps().filter_map(|step| match &step.stage {
+        FaultStage::Killed { process, .. } => Some(process),
         _ => None,
     });
     killed.collect()

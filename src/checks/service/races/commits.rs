@@ -5,16 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::checks::service::dead_letters::redriven_events;
 use crate::evidence::History;
+use crate::evidence::event::CommittedWrite;
 use crate::evidence::event::trace::TracedAction;
-use crate::evidence::event::{CommittedWrite, Event};
 use crate::names::event_id::{event_id, ordinal_of};
 
 pub(super) fn commits(history: &History) -> Vec<&CommittedWrite> {
-    let commits = history.events().filter_map(|event| match event {
-        Event::Committed(write) => Some(write),
-        _ => None,
-    });
-    let mut commits = Vec::from_iter(commits);
+    let mut commits = Vec::from_iter(history.committed_writes());
     commits.sort_by_key(|write| write.committed_us);
     commits
 }
@@ -44,13 +40,9 @@ pub(super) fn order(history: &History, keys: &BTreeMap<u32, u32>) -> Vec<u32> {
 /// For an event that changed no row with its id.
 fn handled_us(history: &History, id: &str) -> Option<u64> {
     use TracedAction::{Ack, Commit, OffsetCommit};
-    let times = history.events().filter_map(|event| match event {
-        Event::Traced(step) if matches!(step.action, Commit | OffsetCommit | Ack) => {
-            (step.event == id).then_some(step.first_us)
-        }
-        _ => None,
-    });
-    times.min()
+    let steps = history.traced_steps().filter(|step| step.event == id);
+    let endings = steps.filter(|step| matches!(step.action, Commit | OffsetCommit | Ack));
+    endings.map(|step| step.first_us).min()
 }
 
 /// Whether an event committed between two commits of another.

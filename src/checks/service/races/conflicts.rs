@@ -12,7 +12,6 @@ use crate::checks::service::failed_requests::sent_requests;
 use crate::checks::service::questions::Question;
 use crate::checks::service::{footprints, rows};
 use crate::evidence::History;
-use crate::evidence::event::Event;
 use crate::evidence::event::checkpoint::Checkpoint;
 use crate::evidence::event::interaction::ObservedInteraction;
 use crate::evidence::event::table::Table;
@@ -121,11 +120,9 @@ fn repetitions_in_step(step: &Checkpoint, references: [&History; 2]) -> Vec<Repe
 }
 
 fn statements(history: &History) -> impl Iterator<Item = &ObservedInteraction> {
-    history.events().filter_map(|event| {
-        let Event::Interacted(observed) = event else { return None };
-        let is_statement = observed.interaction.dependency == Dependency::Database
-            && matches!(observed.interaction.operation, Operation::Read | Operation::Write);
-        is_statement.then_some(observed)
+    history.interactions().filter(|observed| {
+        observed.interaction.dependency == Dependency::Database
+            && matches!(observed.interaction.operation, Operation::Read | Operation::Write)
     })
 }
 

@@ -53,10 +53,9 @@ pub(super) fn has_copies(run: &History, event: &str) -> bool {
 }
 
 fn statements(history: &History) -> impl Iterator<Item = &TracedRequest> {
-    history.global_events().filter_map(|event| {
-        let Event::Requested(request) = event else { return None };
-        matches!(request.target, RequestTarget::Statement(_)).then_some(request)
-    })
+    history
+        .traced_requests()
+        .filter(|request| matches!(request.target, RequestTarget::Statement(_)))
 }
 
 fn commit_times(history: &History, event: &str) -> Vec<u64> {

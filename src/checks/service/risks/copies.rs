@@ -80,8 +80,7 @@ fn is_id(table: &Table, column: &str, period: Option<RunPeriod>) -> bool {
 }
 
 fn commits_transactions(history: &History) -> bool {
-    history.events().any(|event| {
-        let Event::Interacted(observed) = event else { return false };
+    history.interactions().any(|observed| {
         let request = &observed.interaction;
         request.dependency == Dependency::Broker && request.operation == Operation::Commit
     })

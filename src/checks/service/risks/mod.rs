@@ -27,7 +27,6 @@ use super::standstill::Standstill;
 use crate::checks::service::Histories;
 use crate::checks::spec::FaultSpec;
 use crate::evidence::History;
-use crate::evidence::event::Event;
 use crate::evidence::event::names::UsedNames;
 use crate::evidence::event::table::{Table, TableKind, topic_label};
 
@@ -263,8 +262,7 @@ pub(crate) fn assess_bodies(spec: &StateSpec, history: &History) -> Vec<Assessme
     }
     let bad_events = spec.bad_events(history);
     let mut assessments = Vec::new();
-    for event in history.events() {
-        let Event::HttpCall(call) = event else { continue };
+    for call in history.http_calls() {
         let events = &BTreeSet::from_iter(call.events.iter().cloned()) - &bad_events;
         // Two bad messages that lack their ids can get the same key.
         let may_be_valid = bad_events.is_empty() || !events.is_empty();

@@ -113,16 +113,9 @@ fn refusals_by_event(history: &History) -> BTreeMap<&String, Refused> {
     by_event
 }
 
-fn requests(history: &History) -> impl Iterator<Item = &TracedRequest> {
-    history.events().filter_map(|event| match event {
-        Event::Requested(request) => Some(request),
-        _ => None,
-    })
-}
-
 /// The requests that can retry an event, or record its failure.
 fn writes(history: &History) -> impl Iterator<Item = &TracedRequest> {
-    requests(history).filter(|request| {
+    history.traced_requests().filter(|request| {
         request.written_table.is_some() || !matches!(request.target, RequestTarget::Statement(_))
     })
 }
@@ -134,7 +127,7 @@ fn times_of<'a>(request: &'a TracedRequest, event: &str) -> &'a [u64] {
 /// Whether nothing that follows can have recorded the failure: neither another request for the
 /// event, such as a call of a stored function, nor a write without an event id.
 fn is_last_request(history: &History, event: &str, refused: &Refused) -> bool {
-    let latest_us = requests(history).flat_map(|request| times_of(request, event)).max();
+    let latest_us = history.traced_requests().flat_map(|request| times_of(request, event)).max();
     let mut unnamed_us = writes(history).flat_map(|write| &write.times_without_id);
     latest_us.is_some_and(|at_us| *at_us <= refused.last_us)
         && unnamed_us.all(|at_us| *at_us <= refused.last_us)
@@ -147,7 +140,7 @@ fn refused_place(history: &History, event: &str, refused: &Refused) -> Option<St
         return Some(endpoint.clone());
     }
     let mut earlier = Vec::new();
-    for request in requests(history) {
+    for request in history.traced_requests() {
         let times_us = request.times_by_event.values().flatten().copied();
         let latest_us = times_us.filter(|at_us| *at_us <= refused.first_us).max();
         earlier.extend(latest_us.map(|at_us| (at_us, request)));

@@ -7,7 +7,6 @@ use super::{Assessment, Evidence};
 use crate::checks::service::bad_message::{acknowledged_events, events_with_effects};
 use crate::checks::service::{footprints, recorded_tables, unfinished_reason, warnings};
 use crate::evidence::History;
-use crate::evidence::event::Event;
 use crate::evidence::event::table::events_in;
 use crate::evidence::event::trace::{TracedAction, TracedStep};
 use crate::names::EventSet;
@@ -80,14 +79,9 @@ fn acknowledged_alone(history: &History) -> BTreeSet<String> {
     if footprints::of(history).all(|footprint| footprint.tables.is_empty()) {
         return BTreeSet::new();
     }
-    let acks = history.events().filter_map(|event| match event {
-        Event::Traced(step)
-            if matches!(step.action, TracedAction::Ack | TracedAction::OffsetCommit) =>
-        {
-            Some(step)
-        }
-        _ => None,
-    });
+    let acks = history
+        .traced_steps()
+        .filter(|step| matches!(step.action, TracedAction::Ack | TracedAction::OffsetCommit));
     let is_in_footprint =
         |ack: &&TracedStep| footprints::event_at(history, ack.first_us) == Some(&ack.event);
     acks.filter(is_in_footprint).map(|ack| ack.event.clone()).collect()

@@ -16,9 +16,9 @@ use crate::checks::service::changes::TableChanges;
 use crate::checks::service::recorded_tables;
 use crate::checks::spec::FaultSpec;
 use crate::evidence::History;
+use crate::evidence::event::FaultStage;
 use crate::evidence::event::names::{Consumed, UsedNames};
 use crate::evidence::event::table::topic_label;
-use crate::evidence::event::{Event, FaultStage};
 use crate::names::interaction::Operation;
 
 /// The service at fault, and the evidence against it.
@@ -125,14 +125,11 @@ impl<'a> Pipeline<'a> {
 
     /// Whether a service met a fault or a duplicate.
     fn is_disturbed(&self, service: &str) -> bool {
-        let has_fault = self.trace.history.global_events().any(|event| {
-            let Event::Fault(step) = event else { return false };
-            match &step.stage {
-                FaultStage::FrameInjected { process, .. } | FaultStage::Killed { process, .. } => {
-                    process.belongs_to(service)
-                }
-                _ => false,
+        let has_fault = self.trace.history.all_fault_steps().any(|step| match &step.stage {
+            FaultStage::FrameInjected { process, .. } | FaultStage::Killed { process, .. } => {
+                process.belongs_to(service)
             }
+            _ => false,
         });
         has_fault
             || self.gets_copies(service)

@@ -86,9 +86,7 @@ fn no_service_is_named_without_evidence() {
 #[test]
 fn an_api_that_also_consumes_has_its_own_writes_for_messages() {
     let history = history("a commit 0 orders, a deliver 2, a commit 0 trials, a commit 0 orders");
-    let follows_message = history.events().filter_map(|event| match event {
-        Event::Committed(write) => Some(may_follow_message(&history, write)),
-        _ => None,
-    });
+    let follows_message =
+        history.committed_writes().map(|write| may_follow_message(&history, write));
     assert_eq!(Vec::from_iter(follows_message), [false, true, false]);
 }

@@ -9,21 +9,14 @@ use crate::evidence::event::trace::{RequestTarget, TracedAction, TracedRequest};
 use crate::evidence::event::{Event, Process};
 use crate::verdict::timeline::entries::TimelineBuilder;
 
-/// Empty for a large workload, and for a history of an earlier release.
-pub(super) fn all(history: &History) -> impl Iterator<Item = &TracedRequest> {
-    history.global_events().filter_map(|event| match event {
-        Event::Requested(request) => Some(request),
-        _ => None,
-    })
-}
-
 pub(super) fn steps(timeline: &ServiceTimeline<'_>, builder: &TimelineBuilder<'_>) -> Vec<Step> {
     let (history, event) = (timeline.history, timeline.event.as_str());
     let mut errors = steps::of_event(history, event);
     errors.retain(|step| matches!(step.action, TracedAction::SqlError(_)));
     let mut work_by_process = BTreeMap::new();
     let mut steps = Vec::new();
-    for request in all(history) {
+    // A large workload has none, and nor has a history of an earlier release.
+    for request in history.traced_requests() {
         let process = &request.process;
         // The count of a repeated error stands for the statements between its repetitions.
         let is_retry = |at_us: u64| {
@@ -108,7 +101,7 @@ struct Work {
 impl Work {
     fn of(history: &History, process: &Process, event: &str) -> Self {
         let mut work = Self::default();
-        for request in all(history).filter(|request| request.process == *process) {
+        for request in history.traced_requests().filter(|request| request.process == *process) {
             for (id, times) in &request.times_by_event {
                 for at_us in times {
                     *work.is_for_event.entry(*at_us).or_default() |= id == event;

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{ServiceTimeline, Step, requests};
+use super::{ServiceTimeline, Step};
 use crate::checks::format_count;
 use crate::checks::service::failed_requests::{may_follow_message, request_in_flight};
 use crate::evidence::History;
@@ -80,7 +80,7 @@ pub(super) fn traced(
 
 /// Whether the history also has the step's statements or topics, which are then shown instead.
 fn has_details(step: &TracedStep, history: &History) -> bool {
-    requests::all(history).any(|request| {
+    history.traced_requests().any(|request| {
         let is_same_kind = matches!(
             (&step.action, &request.target),
             (Statement, RequestTarget::Statement(_)) | (Publish, RequestTarget::Topic(_))
@@ -202,8 +202,10 @@ pub(super) fn call_step(
     let text = format!("sends HTTP {method} to {endpoint}: status {status}, {effect}");
     let from = process.as_ref().and_then(|process| builder.worker_index(process));
     let mut step = Step::work(at_us, process.as_ref(), &text, timeline.event, (from, None));
-    let has_request_step =
-        requests::all(timeline.history).any(|request| Some(&request.process) == process.as_ref());
+    let has_request_step = timeline
+        .history
+        .traced_requests()
+        .any(|request| Some(&request.process) == process.as_ref());
     if has_request_step {
         step.process = None;
         step.entry.words = format!("{endpoint} handles the {method}: status {status}, {effect}");
