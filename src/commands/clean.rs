@@ -1,20 +1,15 @@
 //! `ackproof clean`: removes the containers, volumes and networks of runs that have ended.
 
+use super::error::Error;
 use super::{exit, output};
 use crate::checks::format_count;
 use crate::host::containers::cleanup::{CleanupScope, remove_dead_runs};
 use crate::host::containers::engine::DockerEngine;
 
 /// Cleans up, prints what was removed and returns the exit code. Active runs are left alone.
-pub(crate) async fn clean(scope: CleanupScope) -> u8 {
-    let cleanup = match DockerEngine::connect().await {
-        Ok(engine) => remove_dead_runs(&engine, scope).await,
-        Err(error) => Err(error),
-    };
-    let summary = match cleanup {
-        Ok(summary) => summary,
-        Err(error) => return output::fail(exit::INCONCLUSIVE, error),
-    };
+pub(crate) async fn clean(scope: CleanupScope) -> Result<u8, Error> {
+    let engine = DockerEngine::connect().await.map_err(Error::inconclusive)?;
+    let summary = remove_dead_runs(&engine, scope).await.map_err(Error::inconclusive)?;
     let runs = Vec::from_iter(summary.runs);
     let removed = format!(
         "removed {}, {}, {} from {}{}{}",
@@ -27,11 +22,11 @@ pub(crate) async fn clean(scope: CleanupScope) -> u8 {
     );
     let code = output::print_result(&removed, exit::OK);
     if summary.kept.is_empty() {
-        return code;
+        return Ok(code);
     }
     let kept = Vec::from_iter(summary.kept).join(", ");
     let skipped = format!(
         "skipped runs started with --keep ({kept}); remove them with `ackproof clean --all`"
     );
-    output::print_result(&skipped, code)
+    Ok(output::print_result(&skipped, code))
 }

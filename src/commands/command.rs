@@ -106,7 +106,7 @@ enum Command {
     },
     /// Find unsafe crash points by killing a worker before and after each protocol frame of one
     /// event.
-    Sweep(sweep::cli::SweepArguments),
+    Sweep(sweep::SweepArguments),
     /// Find the first release of a client library or server that fails a scenario.
     ///
     /// Exit codes: 0 found; 2 invalid command line or suite; 3 an end was not confirmed, or
@@ -393,19 +393,19 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
         Command::Try { arguments, service, looping, .. } => {
             try_command::cli::run(&arguments, &service, &looping, None).await?
         }
-        Command::Sweep(arguments) => sweep::cli::sweep(arguments, command_line()).await?,
+        Command::Sweep(arguments) => arguments.run().await?,
         Command::Bisect(arguments) => bisect::cli::run(*arguments).await?,
         Command::Chaos { options, .. } => chaos::cli::run(&options).await?,
-        Command::Judge { dir } => judge::judge(&dir),
-        Command::Verify { report, expect } => verify::verify(&report, expect.as_ref()),
-        Command::List(arguments) => list::run(&arguments),
+        Command::Judge { dir } => judge::judge(&dir)?,
+        Command::Verify { report, expect } => verify::verify(&report, expect.as_ref())?,
+        Command::List(arguments) => list::run(&arguments)?,
         Command::Completions { shell } => {
             output::print_result(&completions::completions(shell), exit::OK)
         }
         Command::Man => output::check_write(man::write(&mut std::io::stdout()), exit::OK),
-        Command::Validate(arguments) => match arguments.worker_under_test() {
-            Some(worker) => protocol_check::check_worker(&worker).await,
-            None => validate::run(&arguments, validate::CiSystem::detect()),
+        Command::Validate(arguments) => match &arguments.worker {
+            Some(worker) => protocol_check::check_worker(worker, &arguments).await,
+            None => validate::run(&arguments),
         },
         Command::Init { dir, broker, partitions, draft } => {
             let options = init::InitOptions { broker: broker.into(), partitions };
@@ -421,10 +421,7 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
         }),
         Command::Schema { kind } => output::print_result(&kind.schema_text(), exit::OK),
         Command::Diff(arguments) => diff::diff(&arguments),
-        Command::Compare { dirs, json } => {
-            let format = if json { compare::Format::Json } else { compare::Format::for_stdout() };
-            compare::compare(&dirs, format)
-        }
+        Command::Compare { dirs, json } => compare::compare(&dirs, json)?,
         Command::Report { subcommand } => report::report(&subcommand),
         Command::Doctor { workers } => {
             doctor::doctor(&workers.unwrap_or_else(worker_dirs::default_dir)).await
@@ -434,7 +431,7 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
         }
         Command::Clean { all } => {
             let scope = if all { CleanupScope::DeadAndKeptRuns } else { CleanupScope::DeadRuns };
-            clean::clean(scope).await
+            clean::clean(scope).await?
         }
     };
     Ok(code)

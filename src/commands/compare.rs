@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::path::PathBuf;
 
+use super::error::Error;
 use super::report::merge;
 use super::{exit, output};
 use crate::evidence::source::HistorySource;
@@ -17,34 +18,20 @@ use crate::saved::parts::SavedRun;
 use crate::verdict::CellReport;
 use crate::verdict::client_behaviour::ClientBehaviour;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Format {
-    Text,
-    Markdown,
-    Json,
-}
-
-impl Format {
-    /// Plain text on a terminal, and Markdown otherwise.
-    pub(crate) fn for_stdout() -> Self {
-        if std::io::stdout().is_terminal() { Self::Text } else { Self::Markdown }
-    }
-}
-
 /// Prints the comparison of the runs in `dirs`, and returns the exit code.
-pub(crate) fn compare(dirs: &[PathBuf], format: Format) -> u8 {
+pub(crate) fn compare(dirs: &[PathBuf], as_json: bool) -> Result<u8, Error> {
     let mut rows = Vec::new();
     let mut code = exit::OK;
     let mut seen = BTreeSet::new();
     for dir in dirs {
         if !seen.insert(real_path(dir)) {
-            let message = format!("cannot compare: {} is specified twice", dir.display());
-            return output::fail(exit::USAGE, message);
+            return Err(Error::Usage(format!(
+                "cannot compare: {} is specified twice",
+                dir.display()
+            )));
         }
-        let run = match SavedRun::load(dir) {
-            Ok(run) => run,
-            Err(error) => return output::fail(exit::USAGE, format!("cannot compare: {error}")),
-        };
+        let run = SavedRun::load(dir)
+            .map_err(|error| Error::Usage(format!("cannot compare: {error}")))?;
         for files in run.parts.iter().map(|part| &part.evidence.files) {
             for unit in files.keys() {
                 if let Some(Err(reason)) = HistorySource::Disk(files).load_whole(unit) {
@@ -56,15 +43,17 @@ pub(crate) fn compare(dirs: &[PathBuf], format: Format) -> u8 {
         rows.extend(comparison_rows(&run, &dir.display().to_string()));
     }
     if rows.is_empty() {
-        return output::fail(exit::INCONCLUSIVE, "nothing to compare: no cell has a history");
+        return Err(Error::inconclusive("nothing to compare: no cell has a history"));
     }
     let comparison = ClientComparison::from_rows(rows);
-    let (syntax, text) = match format {
-        Format::Text => (Syntax::Text, Ok(comparison.text())),
-        Format::Markdown => (Syntax::Text, Ok(comparison.markdown())),
-        Format::Json => (Syntax::Json, json::to_pretty_string(&comparison)),
+    let (syntax, text) = if as_json {
+        (Syntax::Json, json::to_pretty_string(&comparison))
+    } else if std::io::stdout().is_terminal() {
+        (Syntax::Text, Ok(comparison.text()))
+    } else {
+        (Syntax::Text, Ok(comparison.markdown()))
     };
-    output::print_comparison(syntax, text, code)
+    Ok(output::print_comparison(syntax, text, code))
 }
 
 /// The scenario, broker and row of each cell whose subject has a readable history.

@@ -28,6 +28,10 @@ impl Error {
         Self::Usage(reason.to_string())
     }
 
+    pub(crate) fn inconclusive(reason: impl ToString) -> Self {
+        Self::Inconclusive(reason.to_string())
+    }
+
     /// Explains the error on standard error.
     pub(crate) fn print(&self) {
         match self {

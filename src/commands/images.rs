@@ -39,7 +39,7 @@ pub(crate) async fn run(
     choice: ImageChoice,
     action: &ImageAction,
 ) -> Result<u8, Error> {
-    ServerSettings::from_environment().map_err(Error::Environment)?;
+    let settings = ServerSettings::from_environment().map_err(Error::Environment)?;
     let (runnable, lock_file) = selection.into_selection(PlanArguments::DEFAULT).load_and_plan()?;
     let code = if action.lock {
         if pins_lock::is_built_in(&lock_file) {
@@ -48,7 +48,7 @@ pub(crate) async fn run(
         }
         interrupt::unless_interrupted(write_lock(&runnable, choice, &lock_file)).await
     } else if action.boot {
-        Some(boot(&runnable.plan, choice).await)
+        Some(boot(&runnable.plan, choice, settings).await?)
     } else {
         interrupt::unless_interrupted(resolve_all(&runnable.plan, choice)).await
     };
@@ -106,7 +106,7 @@ async fn update_lock_file(
 ) -> Result<String, Box<dyn std::error::Error + Send + Sync>> {
     let run_lock = RunLock::acquire(Keep::Nothing)?;
     let engine = DockerEngine::connect().await?;
-    let hashes = pins_lock::inspect(&engine, runnable, choice, &run_lock.labels()).await?;
+    let (hashes, _) = pins_lock::inspect(&engine, runnable, choice, &run_lock.labels()).await?;
     let lines: String =
         hashes.servers.iter().map(|(pin, hash)| format!("{pin}: sha256 {hash}\n")).collect();
     hashes.merge_into(path)?;
@@ -114,19 +114,9 @@ async fn update_lock_file(
 }
 
 /// Starts the plan's shared servers in parallel, prints their startup times and removes them.
-pub(crate) async fn boot(plan: &Plan, choice: ImageChoice) -> u8 {
-    let settings = match ServerSettings::from_environment() {
-        Ok(settings) => settings,
-        Err(problems) => return output::report_invalid_variables(&problems),
-    };
-    let run_lock = match RunLock::acquire(Keep::Nothing) {
-        Ok(run_lock) => run_lock,
-        Err(error) => return output::fail(exit::INCONCLUSIVE, error),
-    };
-    let engine = match DockerEngine::connect_for_servers().await {
-        Ok(engine) => engine,
-        Err(error) => return output::fail(exit::INCONCLUSIVE, error),
-    };
+async fn boot(plan: &Plan, choice: ImageChoice, settings: ServerSettings) -> Result<u8, Error> {
+    let run_lock = RunLock::acquire(Keep::Nothing).map_err(Error::inconclusive)?;
+    let engine = DockerEngine::connect_for_servers().await.map_err(Error::inconclusive)?;
     let setup = BootSetup {
         engine: Ok(engine),
         images: choice,
@@ -164,7 +154,7 @@ pub(crate) async fn boot(plan: &Plan, choice: ImageChoice) -> u8 {
     for server in &ready {
         server.remove().await;
     }
-    code
+    Ok(code)
 }
 
 fn server_keys(plan: &Plan) -> BTreeSet<ServerKey> {

@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use super::error::Error;
 use super::report::merge;
 use super::verify::StoredDocument;
 use super::{exit, output};
@@ -18,34 +19,28 @@ use crate::saved::verify::rejudge::RejudgedRun;
 const BACKUP_FILE: &str = "report.json.former";
 
 /// Judges the run in `dir`, prints whether `report.json` changed and returns the exit code.
-pub(crate) fn judge(dir: &Path) -> u8 {
-    let (_lock, previous, rejudged) = match load(dir) {
-        Ok(loaded) => loaded,
-        Err(error) => return output::fail(exit::USAGE, format!("cannot judge: {error}")),
-    };
+pub(crate) fn judge(dir: &Path) -> Result<u8, Error> {
+    let (_lock, previous, rejudged) =
+        load(dir).map_err(|error| Error::Usage(format!("cannot judge: {error}")))?;
     let report = &rejudged.run.report;
     let service = rejudged.service.as_ref();
     let code =
         merge::require_shards(dir, &rejudged.run, output::print_report(report, service, dir));
-    let current = match reports::json::render(report, service) {
-        Ok(text) => text.into_bytes(),
-        Err(error) => {
-            return output::fail(exit::INCONCLUSIVE, format!("cannot render the report: {error}"));
-        }
-    };
+    let current = reports::json::render(report, service)
+        .map_err(|error| Error::Inconclusive(format!("cannot render the report: {error}")))?;
     let (message, comparison_code) = match previous {
         None => (String::from("judged from the evidence; there was no previous report"), exit::OK),
-        Some(previous) if previous == current => {
+        Some(previous) if previous == current.as_bytes() => {
             (String::from("judged again: the report is the same, byte for byte"), exit::OK)
         }
         Some(previous) => supersede(dir, &rejudged, &previous),
     };
     if let Err(error) = output_dir::write_reports(dir, report, service) {
         let message = format!("the verdicts above are valid, but a report is missing: {error}");
-        return output::fail(exit::at_least_inconclusive(code), message);
+        return Ok(output::fail(exit::at_least_inconclusive(code), message));
     }
     output::message(&message);
-    if code == exit::OK { comparison_code } else { code }
+    Ok(if code == exit::OK { comparison_code } else { code })
 }
 
 /// Locks the run, reads its previous `report.json`, if there is one, and judges the evidence.

@@ -1,5 +1,5 @@
 //! The subcommands, with a file or folder for each. `command` defines the command line and
-//! dispatches it. In a command that runs units, `cli` has the arguments and prints the result,
+//! dispatches it. A larger subcommand has its arguments in `cli`. For all that run units,
 //! `planning` builds the plan and `runner` runs it. Only `main` ends the process.
 
 pub(crate) mod arguments;

@@ -80,7 +80,7 @@ pub(crate) fn fail(code: u8, error: impl Display) -> u8 {
     code
 }
 
-/// Prints a driver's error and returns its exit code.
+/// Prints a command's error and returns its exit code.
 pub(crate) fn report_error(error: Error) -> u8 {
     error.print();
     match error {
@@ -93,11 +93,6 @@ pub(crate) fn report_error(error: Error) -> u8 {
 /// Prints the problems of suites, manifests or a selection, and returns their exit code.
 pub(crate) fn report_problems(problems: &[Problem]) -> u8 {
     report_error(Error::Problems(problems.to_vec()))
-}
-
-/// Prints the problems of environment variables, and returns their exit code.
-pub(crate) fn report_invalid_variables(problems: &[String]) -> u8 {
-    report_error(Error::Environment(problems.to_vec()))
 }
 
 /// A heading with the number of entries, followed by the first of them.

@@ -20,7 +20,8 @@ pub(crate) fn run(selection: &Selection, as_json: bool) -> Result<u8, Error> {
         secrets::redact(&plan).map_err(|problem| Error::Environment(vec![problem.to_string()]))?;
     let plan = redacted.unwrap_or(plan);
     if as_json {
-        return Ok(output::print_json("plan", json(&plan)));
+        // The same plan gives the same bytes.
+        return Ok(output::print_json("plan", serde_json::to_string_pretty(&plan)));
     }
     Ok(output::print_result(&table_with_defaults(&plan, &suites.loaded), exit::OK))
 }
@@ -34,11 +35,6 @@ pub fn plan<P: AsRef<Path>>(paths: &[P], mut request: Request) -> Result<Plan, V
         }
     }
     plan::build(&loaded, &request)
-}
-
-/// The plan as JSON. The same plan gives the same bytes.
-pub(crate) fn json(plan: &Plan) -> serde_json::Result<String> {
-    Ok(serde_json::to_string_pretty(plan)? + "\n")
 }
 
 /// Lists the cells, the units and the waits that configured timers require.

@@ -13,10 +13,8 @@ pub(crate) async fn run_if_comparable(
     command: Vec<String>,
     runnable: &RunnablePlan,
 ) -> Result<u8, Error> {
-    if let Some(baseline) = &options.baseline
-        && let Err(reason) = baseline.check_comparable(&runnable.plan)
-    {
-        return Err(Error::Inconclusive(reason.to_string()));
+    if let Some(baseline) = &options.baseline {
+        baseline.check_comparable(&runnable.plan).map_err(Error::inconclusive)?;
     }
     run_plan(options, command, runnable).await
 }

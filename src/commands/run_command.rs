@@ -1,5 +1,5 @@
-//! Builds the `ackproof run` command that repeats a driver's run. Reports show this command, and
-//! `rerun` and `report merge` parse it.
+//! Builds the `ackproof run` command that repeats the run of another subcommand. Reports show this
+//! command, and `rerun` and `report merge` parse it.
 
 use std::path::{Path, PathBuf};
 

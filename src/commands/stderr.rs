@@ -1,4 +1,4 @@
-//! Prints notes and warnings to standard error. Only `cli` prints results to standard output.
+//! Prints notes and warnings to standard error. Results go to standard output, through `output`.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};

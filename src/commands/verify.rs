@@ -5,6 +5,7 @@ mod conformance;
 
 use std::path::Path;
 
+use super::error::Error;
 use super::exit;
 use super::output::{self, format_list};
 use crate::commands::runner::output_dir;
@@ -23,21 +24,17 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Judges the evidence again, and compares the result with the report or directory at `path`, and
 /// with a root hash that the user stored separately. Returns the exit code.
-pub(crate) fn verify(path: &Path, expected_hash: Option<&RootHash>) -> u8 {
+pub(crate) fn verify(path: &Path, expected_hash: Option<&RootHash>) -> Result<u8, Error> {
     let file = if path.is_dir() { path.join(JSON_FILE) } else { path.to_owned() };
-    let stored = match StoredDocument::read(&file) {
-        Ok(stored) => stored,
-        Err(error) => {
-            let message = format!("not a valid report.json or conformance.yaml: {error}");
-            return output::fail(exit::USAGE, message);
-        }
-    };
+    let stored = StoredDocument::read(&file).map_err(|error| {
+        Error::Usage(format!("not a valid report.json or conformance.yaml: {error}"))
+    })?;
     let dir = output_dir::directory_of(&file);
     let rejudged = match SavedRun::judge(dir) {
         Ok(run) => RejudgedRun::new(run, dir),
         Err(error) => {
             let text = format!("NOT verified: cannot load the evidence: {error}");
-            return output::print_result(&text, exit::FAILED);
+            return Ok(output::print_result(&text, exit::FAILED));
         }
     };
     let run = &rejudged.run.report.run;
@@ -65,7 +62,7 @@ pub(crate) fn verify(path: &Path, expected_hash: Option<&RootHash>) -> u8 {
         let version = &run.ackproof;
         output::message(&format!("the run was recorded by ackproof {version}; this is {VERSION}"));
     }
-    print_differences(&differences, &rejudged)
+    Ok(print_differences(&differences, &rejudged))
 }
 
 fn check_conformance_in(dir: &Path, rejudged: &RejudgedRun) -> Differences {

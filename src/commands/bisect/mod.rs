@@ -365,7 +365,7 @@ impl Bisection<'_> {
         match unless_interrupted(self.target.obtain(version, options.images)).await {
             Some(Ok(())) => {}
             Some(Err(WorkerBuildError::Other(error))) => {
-                return Err(Untested::Fatal(Error::Inconclusive(error.to_string())));
+                return Err(Untested::Fatal(Error::inconclusive(error)));
             }
             Some(Err(error)) => return Err(Untested::Skipped(error.to_string())),
             None => return Err(Untested::Fatal(Error::Interrupted)),

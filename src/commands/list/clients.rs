@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::Serialize;
 
-use super::{Format, format_table};
+use super::format_table;
 use crate::commands::planning::worker_dirs;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
@@ -54,15 +54,12 @@ fn entries(manifest: &WorkerManifest) -> impl Iterator<Item = ClientEntry> {
 }
 
 impl ClientList {
-    pub(crate) fn render(&self, format: Format) -> serde_json::Result<String> {
-        if format == Format::Json {
-            return serde_json::to_string_pretty(self);
-        }
+    pub(super) fn table(&self) -> String {
         let to_row = |entry: &ClientEntry| {
             let ClientEntry { client, broker, worker, version, others, .. } = entry;
             [client.clone(), broker.to_string(), worker.clone(), version.clone(), others.join(", ")]
         };
         let rows: Vec<_> = self.clients.iter().map(to_row).collect();
-        Ok(format_table(["client", "broker", "worker", "version", "other locked versions"], &rows))
+        format_table(["client", "broker", "worker", "version", "other locked versions"], &rows)
     }
 }

@@ -10,8 +10,9 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::Serialize;
 
-use self::clients::clients;
+use self::clients::{ClientList, clients};
 use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
+use super::error::Error;
 use super::output;
 use crate::checks::format_count;
 use crate::commands::planning::defaults::Suites;
@@ -49,22 +50,22 @@ pub(crate) struct Arguments {
 }
 
 /// Prints the list and returns the exit code.
-pub(crate) fn run(arguments: &Arguments) -> u8 {
-    match render_list(arguments) {
-        Ok(text) => output::print_json("list", text),
-        Err(problems) => output::report_problems(&problems),
-    }
-}
-
-fn render_list(arguments: &Arguments) -> Result<serde_json::Result<String>, Vec<Problem>> {
-    let format = if arguments.json { Format::Json } else { Format::Table };
+pub(crate) fn run(arguments: &Arguments) -> Result<u8, Error> {
     if arguments.clients {
-        return Ok(clients(&arguments.workers)?.render(format));
+        return Ok(print(&clients(&arguments.workers)?, ClientList::table, arguments.json));
     }
     let suites = Suites::load(&arguments.paths, None);
     suites.validate()?;
     let listing = list_validated(&suites.loaded, arguments.profile.as_deref())?;
-    Ok(if arguments.contract { listing.contract().render(format) } else { listing.render(format) })
+    if arguments.contract {
+        return Ok(print(&listing.contract(), ContractCoverage::table, arguments.json));
+    }
+    Ok(print(&listing, ScenarioList::table, arguments.json))
+}
+
+fn print<T: Serialize>(list: &T, table: fn(&T) -> String, as_json: bool) -> u8 {
+    let text = if as_json { serde_json::to_string_pretty(list) } else { Ok(table(list)) };
+    output::print_json("list", text)
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -97,12 +98,6 @@ pub(crate) struct ClauseCoverage {
     #[serde(rename = "says")]
     pub(crate) requirement: String,
     pub scenarios: Vec<String>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Format {
-    Table,
-    Json,
 }
 
 fn list_validated(
@@ -138,10 +133,7 @@ impl ScenarioList {
         ContractCoverage { clauses: CLAUSES.iter().map(coverage).collect() }
     }
 
-    pub(crate) fn render(&self, format: Format) -> serde_json::Result<String> {
-        if format == Format::Json {
-            return serde_json::to_string_pretty(self);
-        }
+    fn table(&self) -> String {
         let mut rows = Vec::new();
         for ScenarioEntry { id, title, brokers, level, clauses, .. } in &self.scenarios {
             let brokers = brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
@@ -149,15 +141,12 @@ impl ScenarioList {
         }
         let mut text = format_table(["scenario", "level", "brokers", "clauses", "title"], &rows);
         let _ = writeln!(text, "\n{}", format_count(rows.len() as u64, "scenario"));
-        Ok(text)
+        text
     }
 }
 
 impl ContractCoverage {
-    pub(crate) fn render(&self, format: Format) -> serde_json::Result<String> {
-        if format == Format::Json {
-            return serde_json::to_string_pretty(self);
-        }
+    fn table(&self) -> String {
         let mut covered = Vec::new();
         let mut uncovered = Vec::new();
         for ClauseCoverage { clause, requirement, scenarios } in &self.clauses {
@@ -173,7 +162,7 @@ impl ContractCoverage {
         if !uncovered.is_empty() {
             let _ = write!(text, "\n{}", format_table(["not covered", "requirement"], &uncovered));
         }
-        Ok(text)
+        text
     }
 }
 

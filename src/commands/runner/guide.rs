@@ -2,7 +2,7 @@
 //! time start first, and then those that find most bugs.
 //!
 //! `try` derives its scenarios while it runs, so the runner cannot know them in advance. It asks
-//! the driver through the [`Guide`] trait whenever the plan grows.
+//! the command through the [`Guide`] trait whenever the plan grows.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use crate::run::execute::expected_wait_ms;
 /// A unit that takes this long would run alone at the end, if it started late.
 const LONG_WAIT_MS: u64 = 30_000;
 
-/// What such a driver knows after each stage.
+/// What such a command knows after each stage.
 pub(crate) trait Guide: Sync {
     /// Until then the run has no result, and the output directory keeps the previous one.
     fn has_scenarios(&self) -> bool;

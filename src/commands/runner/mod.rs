@@ -140,7 +140,7 @@ impl<'a> Runner<'a> {
             .and_then(|out| out.check_writable(plan))
             .map_err(|error| Error::Usage(format!("cannot use --out: {error}")))?;
         let result = self.execute_and_judge(settings, &out.path, epoch).await;
-        result.map_err(|error| Error::Inconclusive(error.to_string()))
+        result.map_err(Error::inconclusive)
     }
 
     async fn execute_and_judge(
@@ -225,7 +225,7 @@ impl<'a> Runner<'a> {
         let mut known_cells = self.runnable.plan.cells.clone();
         let mut shows_verdicts = self.staging != Staging::AllUnits;
         Some(Box::new(move |status| {
-            // The driver may yet learn a setting that explains a failure. If not, it ends the run.
+            // The command may yet learn a setting that explains a failure. If not, it ends the run.
             let is_learning = guide.is_some_and(|guide| !guide.has_scenarios());
             let unfinished = match status {
                 StageStatus::Running(unfinished) if guide.is_some() => unfinished,

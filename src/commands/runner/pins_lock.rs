@@ -160,18 +160,9 @@ pub(crate) fn path_for(paths: &[PathBuf]) -> PathBuf {
     dir.unwrap_or(Path::new(".")).join(FILE_NAME)
 }
 
-/// Hashes the images and workers that a plan would use on this machine.
+/// Hashes the images and workers that a plan would use on this machine. Also returns the image
+/// behind each entry of `Lock::servers`.
 pub(crate) async fn inspect(
-    engine: &DockerEngine,
-    runnable: &RunnablePlan,
-    choice: ImageChoice,
-    labels: &BTreeMap<String, String>,
-) -> Result<Lock, EnvError> {
-    inspect_with_images(engine, runnable, choice, labels).await.map(|(lock, _)| lock)
-}
-
-/// Like [`inspect`], with the image behind each entry of `Lock::servers`.
-async fn inspect_with_images(
     engine: &DockerEngine,
     runnable: &RunnablePlan,
     choice: ImageChoice,
@@ -220,7 +211,7 @@ pub(crate) async fn verify(
     path: &Path,
 ) -> Result<(), LockError> {
     let locked = Lock::read(path)?;
-    let (actual, images) = inspect_with_images(engine, runnable, choice, labels).await?;
+    let (actual, images) = inspect(engine, runnable, choice, labels).await?;
     let mut differences = locked.differences(&actual);
     if differences.is_empty() {
         return Ok(());

@@ -14,8 +14,7 @@ pub(crate) struct ServerKeeper {
 
 impl ServerKeeper {
     pub(crate) fn new() -> Result<Self, Error> {
-        let run_lock = RunLock::acquire(Keep::Nothing)
-            .map_err(|error| Error::Inconclusive(error.to_string()))?;
+        let run_lock = RunLock::acquire(Keep::Nothing).map_err(Error::inconclusive)?;
         let reaper = Reaper::start(run_lock.id());
         let servers = KeptServers::new(run_lock.labels());
         Ok(Self { servers, _run_lock: run_lock, _reaper: reaper })

@@ -64,18 +64,18 @@ impl Session {
         deadline: Option<Instant>,
     ) -> Result<Self, Error> {
         let settings = ServerSettings::from_environment().map_err(Error::Environment)?;
-        let out = std::path::absolute(&options.out).map_err(inconclusive)?;
-        let run_lock = RunLock::acquire(options.keep).map_err(inconclusive)?;
+        let out = std::path::absolute(&options.out).map_err(Error::inconclusive)?;
+        let run_lock = RunLock::acquire(options.keep).map_err(Error::inconclusive)?;
         let reaper = Reaper::start(run_lock.id());
         let cancel = cancellation(deadline);
         let notices = progress::start_without_cells(options.progress);
         let engine = connect_and_clean_up(&notices, &mut cancel.subscribe()).await;
-        let engine = engine.map_err(inconclusive)?;
+        let engine = engine.map_err(Error::inconclusive)?;
         let mut workers = BTreeMap::new();
         for sample in samples {
             workers.extend(worker_builds::build_all(sample, &notices, cancel.subscribe()).await);
             if let Some(error) = workers.values().find_map(|build| build.as_ref().err()) {
-                return Err(inconclusive(error));
+                return Err(Error::inconclusive(error));
             }
         }
         let mut record = record::start(&run_lock, Vec::new(), options.known);
@@ -90,7 +90,7 @@ impl Session {
             epoch: Instant::now(),
         };
         Ok(Self {
-            executor: Arc::new(Executor::new(setup, notices).map_err(inconclusive)?),
+            executor: Arc::new(Executor::new(setup, notices).map_err(Error::inconclusive)?),
             out,
             record,
             cancel,
@@ -253,10 +253,6 @@ impl Drop for FinishedCell {
             let _ = fs::remove_file(self.out.join(&unit.history));
         }
     }
-}
-
-fn inconclusive(error: impl ToString) -> Error {
-    Error::Inconclusive(error.to_string())
 }
 
 /// Becomes true at a signal or at the deadline.

@@ -27,8 +27,9 @@ pub(crate) type PlanExtender = Box<
 pub(crate) struct StageProgress {
     /// The progress display has judged these, so planning need not. It may lag behind.
     pub(super) passed_cells: Vec<Cell>,
-    /// The ids of the units of the latest stage that have not ended. Only a driver with a `Guide`
-    /// plans while there are any. Its new units then join that stage, and `None` adds nothing.
+    /// The ids of the units of the latest stage that have not ended. Only a command with a
+    /// `Guide` plans while there are any. Its new units then join that stage, and `None` adds
+    /// nothing.
     pub(super) unfinished: BTreeSet<String>,
 }
 

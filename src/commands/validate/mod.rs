@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 
-use self::protocol_check::WorkerUnderTest;
 use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
 use super::{command, exit, output, service_file};
 use crate::checks::format_count;
@@ -41,7 +40,7 @@ pub(crate) struct Arguments {
     /// real servers.
     #[arg(long, value_name = "DIR", value_parser = path_or_built_in())]
     #[arg(conflicts_with_all = ["paths", "message_format", "deny_warnings", "rules"])]
-    worker: Option<PathBuf>,
+    pub(crate) worker: Option<PathBuf>,
     /// Publish with the worker in this directory if --worker has no producer. The two must use
     /// different client libraries.
     #[arg(long, value_name = "DIR", requires = "worker", value_parser = path_or_built_in())]
@@ -65,14 +64,6 @@ pub enum MessageFormat {
     Github,
 }
 
-impl Arguments {
-    /// The worker that `--worker` selects for the protocol check.
-    pub(crate) fn worker_under_test(&self) -> Option<WorkerUnderTest> {
-        let worker = self.worker.clone()?;
-        Some(WorkerUnderTest { worker, producer: self.producer.clone(), out: self.out.clone() })
-    }
-}
-
 /// The problems found, and how much was read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Validation {
@@ -83,7 +74,7 @@ pub struct Validation {
 }
 
 /// Validates the files, prints the problems and returns the exit code.
-pub(crate) fn run(arguments: &Arguments, ci: CiSystem) -> u8 {
+pub(crate) fn run(arguments: &Arguments) -> u8 {
     if arguments.rules {
         return output::print_result(&rules(), exit::OK);
     }
@@ -102,10 +93,11 @@ pub(crate) fn run(arguments: &Arguments, ci: CiSystem) -> u8 {
              --workers"
         ));
     }
-    let formats = match (arguments.message_format, ci) {
-        (Some(format), _) => vec![format],
-        (None, CiSystem::GithubActions) => vec![MessageFormat::Human, MessageFormat::Github],
-        (None, CiSystem::Other) => vec![MessageFormat::Human],
+    let is_github = std::env::var("GITHUB_ACTIONS").is_ok_and(|value| value == "true");
+    let formats = match arguments.message_format {
+        Some(format) => vec![format],
+        None if is_github => vec![MessageFormat::Human, MessageFormat::Github],
+        None => vec![MessageFormat::Human],
     };
     let is_denied = |warning: &Problem| arguments.deny_warnings && !is_reminder(warning);
     let is_fatal = |problem: &Problem| problem.is_error() || is_denied(problem);
@@ -128,20 +120,6 @@ pub(crate) fn run(arguments: &Arguments, ci: CiSystem) -> u8 {
 /// intended, and released versions accept both under `--deny-warnings`.
 fn is_reminder(warning: &Problem) -> bool {
     matches!(warning.rule, Rule::MissingKey | Rule::OutOfBounds)
-}
-
-/// The CI system, which decides the default message formats.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum CiSystem {
-    GithubActions,
-    Other,
-}
-
-impl CiSystem {
-    pub(crate) fn detect() -> Self {
-        let is_github = std::env::var("GITHUB_ACTIONS").is_ok_and(|value| value == "true");
-        if is_github { Self::GithubActions } else { Self::Other }
-    }
 }
 
 /// Validates all files under `paths`.

@@ -8,6 +8,7 @@ use std::{fs, io};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
 
+use super::Arguments;
 use crate::checks::format_count;
 use crate::commands::arguments::command_line;
 use crate::commands::planning::{self, worker_dirs};
@@ -38,16 +39,6 @@ const SUITE_FILES: [(&str, &str); 3] = [
 const DEVIATION_FILES: [(&str, (&str, &str)); 1] =
     [("kafkajs", ("kafkajs.yaml", "fixtures/conformance/kafkajs.yaml"))];
 
-#[derive(Debug)]
-pub(crate) struct WorkerUnderTest {
-    /// The worker's directory.
-    pub worker: PathBuf,
-    /// The directory of another worker to publish with.
-    pub producer: Option<PathBuf>,
-    /// The directory for evidence and reports.
-    pub(crate) out: PathBuf,
-}
-
 /// The files of the scenarios, and the workers and cells that are to run.
 struct Scenarios {
     paths: Vec<PathBuf>,
@@ -56,8 +47,8 @@ struct Scenarios {
 }
 
 /// Probes the worker, and runs the scenarios if every probe passed. Returns the exit code.
-pub(crate) async fn check_worker(target: &WorkerUnderTest) -> u8 {
-    let mut manifests = match worker_dirs::manifests(&target.worker, "--worker") {
+pub(crate) async fn check_worker(worker: &Path, arguments: &Arguments) -> u8 {
+    let mut manifests = match worker_dirs::manifests(worker, "--worker") {
         Ok(manifests) => manifests,
         Err(problems) => return output::report_problems(&problems),
     };
@@ -80,14 +71,15 @@ pub(crate) async fn check_worker(target: &WorkerUnderTest) -> u8 {
         let help = "fix them before the scenarios can run on real servers";
         return output::fail(exit::FAILED, format!("{probes} failed; {help}"));
     }
-    let Scenarios { paths, workers, request } = match prepare_scenarios(target, &manifests) {
+    let prepared = prepare_scenarios(worker, arguments.producer.as_deref(), &manifests);
+    let Scenarios { paths, workers, request } = match prepared {
         Ok(scenarios) => scenarios,
         Err(error) => {
             let message = format!("cannot prepare the conformance scenarios: {error}");
             return output::fail(exit::INCONCLUSIVE, message);
         }
     };
-    if target.producer.is_none() {
+    if arguments.producer.is_none() {
         output::message(
             "this worker is also used as the producer; if it cannot publish, select another \
              worker with --producer",
@@ -95,7 +87,7 @@ pub(crate) async fn check_worker(target: &WorkerUnderTest) -> u8 {
     }
     let tested = required_capabilities(&paths);
     let command = equivalent_command(&paths, &workers, &request);
-    let options = RunOptions::new(target.out.clone());
+    let options = RunOptions::new(arguments.out.clone());
     let code = match planning::plan_files(&paths, &workers, request) {
         Ok(runnable) => {
             run::run_plan(&options, command, &runnable).await.unwrap_or_else(output::report_error)
@@ -137,7 +129,8 @@ async fn build_and_probe(
 /// Writes the scenarios as an ordinary suite. The files are kept, so that the commands in the
 /// report work.
 fn prepare_scenarios(
-    target: &WorkerUnderTest,
+    worker: &Path,
+    producer: Option<&Path>,
     manifests: &[(WorkerManifest, PathBuf)],
 ) -> io::Result<Scenarios> {
     let dir = state_folder().join("conformance");
@@ -152,10 +145,10 @@ fn prepare_scenarios(
         write_atomically(&dir, name, &with_accepted_deviations(embedded::text(source)))?;
     }
     let paths: Vec<PathBuf> = files.iter().map(|(name, _)| dir.join(name)).collect();
-    let (workers, request) = match &target.producer {
+    let (workers, request) = match producer {
         None => {
             let filters = broker_filters(manifests);
-            (target.worker.clone(), Request { filters, ..Request::default() })
+            (worker.to_owned(), Request { filters, ..Request::default() })
         }
         Some(producer) => pair_with_producer(&dir, manifests, producer)?,
     };

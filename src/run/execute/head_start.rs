@@ -2,7 +2,7 @@
 //!
 //! A unit normally waits for the fault-free runs that it is compared with. Those end with an idle
 //! wait for late effects (the settle time). During that wait, a free job slot can already run the
-//! unit, even if the driver has only predicted it and not planned it yet. That is a head start.
+//! unit, even if `try` has only predicted it and not planned it yet. That is a head start.
 //!
 //! The early attempt counts as the unit's run if an identical unit is planned, and the fault-free
 //! runs show nothing that it needed to know at its start (see `run::unit::references`). Otherwise its

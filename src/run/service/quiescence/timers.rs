@@ -1,4 +1,4 @@
-//! Lets the fault-free runs look for a timer that is slower than the settle time. The driver then
+//! Lets the fault-free runs look for a timer that is slower than the settle time. `try` then
 //! repeats them with a longer one.
 
 use parking_lot::Mutex;

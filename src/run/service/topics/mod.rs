@@ -75,7 +75,7 @@ fn manages_topics(context: &UnitContext) -> bool {
     context.unit.state_check().is_some()
 }
 
-/// Whether the driver learns the service's names from this unit, which has its broker to itself.
+/// Whether discovery learns the service's names from this unit, which has its broker to itself.
 /// On an existing cluster it does not, and can use only its own names.
 pub(super) fn is_discovery(unit: &Unit) -> bool {
     unit.state_check().is_some_and(|check| check.is_discovery)

@@ -1,32 +1,63 @@
 //! `ackproof sweep`: runs one scenario once for each crash point. The first stage records the
 //! frames that a worker exchanges for one event, and the second crashes it before and after each.
 
-pub(crate) mod cli;
-
 use std::path::{Path, PathBuf};
 
+use clap::Args;
+
+use super::arguments::{command_line, path_or_built_in};
+use super::command::Broker;
 use super::error::{Error, render_problems};
-use super::planning;
 use super::planning::RunnablePlan;
-use super::runner::options::RunOptions;
+use super::run_options::ExecutionArguments;
+use super::runner::Runner;
 use super::runner::serial_runs::SerialRunPlanner;
 use super::runner::stages::FinishedStages;
-use super::runner::{FinishedRun, Runner};
+use super::{output, planning};
 use crate::evidence::event::Event;
+use crate::names::BrokerKind;
 use crate::plan::crash::{self, SweepMode, SweepTarget};
 use crate::plan::{self, Plan, Request};
 use crate::suite::definition::effective_scenario::EffectiveScenario;
 use crate::suite::{LoadedFiles, Problem};
 
-pub(crate) struct Sweep {
-    pub(crate) suite: PathBuf,
-    pub(crate) worker: PathBuf,
-    /// Replaces the pattern of the worker under test.
-    pub(crate) pattern: Option<String>,
-    pub(crate) request: Request,
-    pub(crate) fault: SweepMode,
-    /// Selects among the crash points.
-    pub(crate) filters: Vec<String>,
+const DEFAULT_SUITE: &str = "suites/at-least-once/any-frame.yaml";
+const DEFAULT_WORKER: &str = "fixtures/workers/rust";
+
+/// Options of `ackproof sweep`.
+#[derive(Debug, Args)]
+pub(crate) struct SweepArguments {
+    /// Use this broker.
+    #[arg(long, value_enum, default_value = "kafka")]
+    broker: Broker,
+    /// Test the worker in this directory, which must contain a worker.yaml.
+    #[arg(long, default_value = DEFAULT_WORKER, value_parser = path_or_built_in())]
+    worker: PathBuf,
+    /// Use this suite. It must have one scenario, whose only fault is a `frame` fault on the
+    /// worker.
+    #[arg(long, default_value = DEFAULT_SUITE, value_parser = path_or_built_in())]
+    suite: PathBuf,
+    /// Override the worker's processing pattern.
+    #[arg(long, value_name = "NAME")]
+    pattern: Option<String>,
+    /// Close the connection at each crash point instead of killing the worker.
+    #[arg(long)]
+    cut: bool,
+    /// Use this version set from pins.yaml.
+    #[arg(long, value_name = "NAME")]
+    set: Option<String>,
+    /// Override a server or client library version, such as `kafka=4.4.0` (repeatable for different
+    /// names).
+    #[arg(long = "pin", value_name = "NAME=VERSION", value_delimiter = ',')]
+    pins: Vec<String>,
+    /// Run only matching crash points, such as `id(*commit*)` (repeatable; same syntax as `run`).
+    #[arg(long, value_name = "EXPRESSION")]
+    filter: Vec<String>,
+    /// Write evidence and reports to this directory.
+    #[arg(long, default_value = "ackproof-sweep")]
+    out: PathBuf,
+    #[command(flatten)]
+    execution: ExecutionArguments,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -37,20 +68,23 @@ enum CrashPointError {
     InvalidFilter(Vec<Problem>),
 }
 
-impl Sweep {
-    pub(crate) async fn run(
-        self,
-        options: &RunOptions,
-        command: Vec<String>,
-    ) -> Result<FinishedRun, Error> {
+impl SweepArguments {
+    /// Runs the sweep, prints the results and returns the exit code.
+    pub(crate) async fn run(self) -> Result<u8, Error> {
         let paths: Vec<PathBuf> =
             [self.suite.clone()].into_iter().chain(pins_above(&self.suite)).collect();
         let mut loaded = planning::load(&paths, &self.worker);
         if let Some(pattern) = &self.pattern {
             override_pattern(&mut loaded, pattern);
         }
+        let request = Request {
+            sets: self.set.iter().cloned().collect(),
+            overrides: self.pins.clone(),
+            filters: vec![format!("broker({})", BrokerKind::from(self.broker))],
+            ..Request::default()
+        };
         let RunnablePlan { mut plan, manifests } =
-            planning::plan_loaded(&loaded, &self.worker, self.request.clone())?;
+            planning::plan_loaded(&loaded, &self.worker, request)?;
         // Only serial runs follow the crash points, and no witness runs.
         for unit in &mut plan.units {
             unit.update_state_check(|spec| spec.witness = false);
@@ -58,7 +92,8 @@ impl Sweep {
         let (recording_plan, target) = crash::plan_recording(&plan).map_err(Error::usage)?;
         let recording = RunnablePlan { plan: recording_plan, manifests };
         let mut serial_runs = SerialRunPlanner::default();
-        Runner::new(&recording, options, command)
+        let options = self.execution.clone().into_run_options(self.out.clone());
+        let run = Runner::new(&recording, &options, command_line())
             .with_stages("cannot plan the crash-point sweep", move |finished| {
                 match finished.count {
                     1 => self.plan_crash_points(&plan, &target, finished),
@@ -69,7 +104,8 @@ impl Sweep {
                 }
             })
             .run()
-            .await
+            .await?;
+        Ok(output::print_run(&run))
     }
 
     /// `None` if the recording failed. The recording's cell then reports the reason.
@@ -80,8 +116,7 @@ impl Sweep {
         first_stage: &FinishedStages,
     ) -> Result<Option<Plan>, CrashPointError> {
         let SweepTarget { recording, event, worker, .. } = target;
-        let unit = first_stage.plan.units.iter().find(|unit| unit.id == *recording);
-        let Some(unit) = unit else { return Ok(None) };
+        let Some(unit) = first_stage.unit(recording) else { return Ok(None) };
         let Some(history) = first_stage.history(unit) else { return Ok(None) };
         if history.events().any(|record| matches!(record, Event::Trouble { .. })) {
             return Ok(None);
@@ -97,9 +132,10 @@ impl Sweep {
                 history,
             });
         }
+        let mode = if self.cut { SweepMode::Cut } else { SweepMode::Kill };
         let every_point =
-            crash::plan_crash_points(suite_plan, &first_stage.plan, target, &frames, self.fault);
-        let selected = plan::matching_cell_ids(&every_point, &self.filters)
+            crash::plan_crash_points(suite_plan, &first_stage.plan, target, &frames, mode);
+        let selected = plan::matching_cell_ids(&every_point, &self.filter)
             .map_err(CrashPointError::InvalidFilter)?;
         Ok(Some(every_point.keep_cells(&selected)))
     }
