@@ -30,8 +30,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::position::LogCoordinates;
-pub use self::position::Position;
+pub(crate) use self::position::{LogCoordinates, Position};
 
 /// A message's Kafka headers or Pulsar properties.
 pub type Properties = BTreeMap<String, String>;
