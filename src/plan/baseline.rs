@@ -74,18 +74,7 @@ pub(crate) fn worker(role: Role) -> WorkerSpec {
 
 pub(super) fn fixed_parts() -> FixedParts {
     FixedParts {
-        workload: Workload {
-            amounts: Vec::new(),
-            events: EVENTS,
-            keys: 3,
-            payload_bytes: 128,
-            poison: Vec::new(),
-            marked: Vec::new(),
-            bytes: Vec::new(),
-            again: Vec::new(),
-            attributes: Vec::new(),
-            script: None,
-        },
+        workload: Workload { events: EVENTS, keys: 3, payload_bytes: 128, ..Workload::default() },
         phases: vec![Phase {
             name: "flow".to_owned(),
             start: vec!["consumer".to_owned(), "producer".to_owned()],

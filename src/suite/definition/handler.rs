@@ -211,18 +211,7 @@ mod tests {
     use super::*;
 
     fn workload() -> Workload {
-        Workload {
-            amounts: Vec::new(),
-            events: 6,
-            keys: 1,
-            payload_bytes: 0,
-            poison: vec![2, 5],
-            marked: vec![1],
-            bytes: Vec::new(),
-            again: Vec::new(),
-            attributes: Vec::new(),
-            script: None,
-        }
+        Workload { events: 6, keys: 1, poison: vec![2, 5], marked: vec![1], ..Workload::default() }
     }
 
     fn selected(selector: &EventSelector) -> Vec<u32> {

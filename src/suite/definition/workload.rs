@@ -8,7 +8,7 @@ use crate::checks::spec::script::Script;
 use crate::suite::definition::handler::EventSelector;
 
 /// The events to publish.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Workload {
     /// Number of events, named `e-0001`, `e-0002`, …
