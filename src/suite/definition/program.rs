@@ -415,8 +415,12 @@ pub(crate) fn fill_placeholders(template: &str, values: &[(&str, &str)]) -> Stri
 }
 
 #[cfg(test)]
-mod tests {
-    use super::fill_placeholders;
+pub(super) mod tests {
+    use super::{ServiceSpec, fill_placeholders};
+
+    pub(in crate::suite::definition) fn program(keys: serde_json::Value) -> ServiceSpec {
+        serde_json::from_value(keys).expect("a program")
+    }
 
     #[test]
     fn only_known_placeholders_are_replaced() {

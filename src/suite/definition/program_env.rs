@@ -65,13 +65,10 @@ impl ServiceSpec {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
-
-    fn program(keys: Value) -> ServiceSpec {
-        serde_json::from_value(keys).expect("a program")
-    }
+    use crate::suite::definition::program::tests::program;
 
     #[test]
     fn only_the_named_variables_are_turned_off() {

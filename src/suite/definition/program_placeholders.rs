@@ -205,13 +205,9 @@ fn placeholders(template: &str) -> impl Iterator<Item = &str> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
-    use super::*;
-
-    fn program(keys: Value) -> ServiceSpec {
-        serde_json::from_value(keys).expect("a program")
-    }
+    use crate::suite::definition::program::tests::program;
 
     #[test]
     fn a_placeholder_that_would_stay_text_is_found_but_is_no_error() {

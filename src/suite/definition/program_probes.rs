@@ -50,13 +50,9 @@ impl ServiceSpec {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
-    use super::*;
-
-    fn program(keys: Value) -> ServiceSpec {
-        serde_json::from_value(keys).expect("a program")
-    }
+    use crate::suite::definition::program::tests::program;
 
     #[test]
     fn invalid_probes_and_placeholders_are_named() {

@@ -140,13 +140,10 @@ impl ServiceSpec {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
-
-    fn program(keys: Value) -> ServiceSpec {
-        serde_json::from_value(keys).expect("a program")
-    }
+    use crate::suite::definition::program::tests::program;
 
     #[test]
     fn a_line_keeps_its_placeholders_and_is_shown_without_its_query_and_body() {
