@@ -9,7 +9,7 @@ use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 use super::cell_progress::CellVerdict;
 use super::ci_log::{Syntax, escape_commands};
@@ -211,7 +211,7 @@ impl Progress {
         let line = line.map(|line| escape_commands(&line, Syntax::Text));
         let is_transient =
             matches!(event, ProgressEvent::UnitStatus { status, .. } if !status.is_logged());
-        match &mut *self.lock() {
+        match &mut *self.output.lock() {
             ProgressOutput::LinePerEvent(_) | ProgressOutput::MainEvents(_) if is_transient => {}
             ProgressOutput::MainEvents(_) if !event.is_main_event() => {}
             ProgressOutput::LinePerEvent(writer) | ProgressOutput::MainEvents(writer) => {
@@ -224,7 +224,7 @@ impl Progress {
     }
 
     pub(crate) fn show_time_left(&self, left: Option<Duration>) {
-        if let ProgressOutput::Terminal(bars) = &*self.lock() {
+        if let ProgressOutput::Terminal(bars) = &*self.output.lock() {
             let text = left.map(|left| format!("about {} left, ", format_clock(left.as_secs())));
             bars.overall.set_prefix(text.unwrap_or_default());
         }
@@ -232,15 +232,11 @@ impl Progress {
 
     /// Clears the progress bars, before the results are printed.
     pub(crate) fn finish(&self) {
-        if let ProgressOutput::Terminal(bars) = &mut *self.lock() {
+        if let ProgressOutput::Terminal(bars) = &mut *self.output.lock() {
             bars.spinners.clear();
             bars.overall.finish_and_clear();
             let _ = bars.display.clear();
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, ProgressOutput> {
-        self.output.lock()
     }
 }
 

@@ -9,7 +9,6 @@ pub(super) use self::next_step::{next_step_for_cause, next_step_for_cell};
 use super::text::{self, escape_line, escape_short};
 use super::{control_kinds, long_runs, notices};
 use crate::checks::{Finding, FindingResult, source_label};
-use crate::names::identity::CellId;
 use crate::names::{Cause, Outcome};
 use crate::verdict::{
     CellReport, Counts, Durations, ExpectationReport, FaultReport, KnownReport, KnownStatus,
@@ -431,11 +430,6 @@ pub(crate) fn finding_lines(finding: &Finding) -> [String; 4] {
         format!("  observed: {}", escape_line(&finding.observed)),
         format!("  events ({event_count}): {}", event_list(&finding.events)),
     ]
-}
-
-/// The part of a cell id that names a control or repetition, such as `~no-inbox` or `#2`, if any.
-pub(crate) fn variant_suffix(cell_id: &str) -> &str {
-    CellId::parse(cell_id).variant
 }
 
 /// `12.3 s`.

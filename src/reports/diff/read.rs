@@ -6,9 +6,9 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use crate::names::erased;
+use crate::names::identity::CellId;
 use crate::names::{Cause, Outcome};
 use crate::reports::json::FindingPart;
-use crate::reports::wording::variant_suffix;
 use crate::verdict::{REPORT_VERSION, SourcedCount};
 
 /// The oldest version that has these fields.
@@ -138,6 +138,6 @@ impl Cell {
 
     /// The part of the id that names a control or repetition, such as `~no-inbox` or `#2`, if any.
     pub(crate) fn variant(&self) -> &str {
-        variant_suffix(&self.id)
+        CellId::parse(&self.id).variant
     }
 }

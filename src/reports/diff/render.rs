@@ -169,8 +169,7 @@ impl CellChange {
     fn title(&self) -> String {
         let Some(old) = self.old.as_ref().or(self.new.as_ref()) else { return String::new() };
         let new = self.new.as_ref().unwrap_or(old);
-        let scenario = CellId::parse(&new.cell).scenario;
-        let variant = wording::variant_suffix(&new.cell);
+        let CellId { scenario, variant, .. } = CellId::parse(&new.cell);
         let versions = |old: &Pin, new: &Pin| {
             format!("{} {}", new.name, old_to_new(Some(&old.version), Some(&new.version)))
         };

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use maud::{Html, html};
 
 use super::{IndexedCell, badge};
-use crate::names::identity::ScenarioId;
+use crate::names::identity::{CellId, ScenarioId};
 use crate::reports::text::escape_line;
 use crate::reports::{Diagnostics, long_runs, wording};
 use crate::verdict::{CellReport, RunReport};
@@ -103,7 +103,7 @@ fn scenario_row(
 }
 
 fn grid_entry(index: usize, cell: &CellReport) -> Html {
-    let variant = wording::variant_suffix(&cell.id);
+    let variant = CellId::parse(&cell.id).variant;
     let effects = wording::count_or_dash(cell.counts.effects);
     let deliveries = wording::count_or_dash(cell.counts.deliveries);
     let badges = [

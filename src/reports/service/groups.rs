@@ -14,7 +14,7 @@ impl ServiceRun<'_> {
     ) -> Vec<InconclusiveGroup> {
         let mut cells = self.cells_with(Outcome::Inconclusive);
         cells.retain(|cell| !is_explained(cell) && !self.awaits_answer(cell));
-        cells.retain(|cell| self.refusal_obstacle(cell).is_none());
+        cells.retain(|cell| cell.notes.refusals.obstacle.is_none());
         // The summary counts these, and says why the run ended.
         cells.retain(|cell| !wording::was_not_run(self.report, cell));
         let mut groups =

@@ -9,19 +9,15 @@ use super::result::InconclusiveGroup;
 use crate::evidence::event::refusal::{RefusedAddress, UrlVariable};
 use crate::names::setting_names::SettingNames;
 use crate::suite::definition::program::ServiceSpec;
-use crate::verdict::CellReport;
 use crate::verdict::refusals::{Obstacle, describe, distinct};
 
 /// A variable with one of these in its name lists brokers, unless it has a URL.
 const BROKER_WORDS: [&str; 3] = ["BOOTSTRAP", "BROKER", "KAFKA"];
 
 impl ServiceRun<'_> {
-    pub(super) fn refusal_obstacle(&self, cell: &CellReport) -> Option<Obstacle> {
-        cell.notes.refusals.obstacle
-    }
-
     pub(super) fn refusal_group(&self) -> Option<InconclusiveGroup> {
-        let blocked = self.scenarios.iter().filter(|one| self.refusal_obstacle(one.cell).is_some());
+        let blocked =
+            self.scenarios.iter().filter(|one| one.cell.notes.refusals.obstacle.is_some());
         let cells = Vec::from_iter(blocked.clone().map(|one| one.cell));
         let (first, others) = cells.split_first()?;
         let mut refused = self.refused_addresses();
@@ -31,7 +27,7 @@ impl ServiceRun<'_> {
                 if refusal.during_events { "while it handled events" } else { "at its start" };
             format!("refused {}, {time}", describe(refusal))
         }));
-        let headline = match self.refusal_obstacle(first)? {
+        let headline = match first.notes.refusals.obstacle? {
             Obstacle::MissingEffect => "an effect may go to an address outside the run",
             Obstacle::UnusableService => {
                 let consequence = explain(first);
@@ -73,7 +69,7 @@ impl ServiceRun<'_> {
 
     /// The refused addresses that no inconclusive group names.
     fn untested_refusals(&self) -> Option<String> {
-        let has_group = self.report.cells.iter().any(|cell| self.refusal_obstacle(cell).is_some());
+        let has_group = self.report.cells.iter().any(|cell| cell.notes.refusals.obstacle.is_some());
         let mut refused = self.refused_addresses();
         refused.retain(|refusal| refusal.ignored || !has_group);
         let described = Vec::from_iter(refused.iter().map(describe)).join(", ");
