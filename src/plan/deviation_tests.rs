@@ -6,6 +6,7 @@
 use std::path::Path;
 use std::sync::LazyLock;
 
+use super::tests::build_or_panic;
 use super::*;
 use crate::suite::definition::manifest;
 use crate::suite::definition::model::Scenario;
@@ -27,24 +28,13 @@ fn request() -> Request {
     }
 }
 
-fn planned(loaded: &LoadedFiles, request: &Request) -> Plan {
-    match build(loaded, request) {
-        Ok(plan) => plan,
-        Err(problems) => panic!("{}", problems[0]),
-    }
-}
-
 fn plan() -> Plan {
-    planned(&FIXTURES, &request())
+    build_or_panic(&FIXTURES, &request())
 }
 
 fn cell<'a>(plan: &'a Plan, id: &str) -> &'a Cell {
     let cell = plan.cells.iter().find(|cell| cell.id.starts_with(id));
     cell.unwrap_or_else(|| panic!("no cell {id}"))
-}
-
-fn unit<'a>(plan: &'a Plan, id: &str) -> &'a Unit {
-    plan.units.iter().find(|unit| unit.id == id).unwrap()
 }
 
 /// The cell's known issues, each as `CHECK SUBJECT VERSIONS`.
@@ -96,7 +86,7 @@ fn expectations_replace_the_checks_of_their_kind_in_their_versions() {
         [&[server], &client[..]].concat()
     );
     assert_eq!(expected(&plan, "example/by-version@pulsar-4.2.4"), [""; 0]);
-    let checks = |id: &str| serde_json::to_string(&unit(&plan, id).checks).unwrap();
+    let checks = |id: &str| serde_json::to_string(&plan.unit(id).unwrap().checks).unwrap();
     let drained = r#"{"drained":{}}"#;
     let three = r#"{"deliveries":{"of":"struck","count":{"at_least":3}}}"#;
     let of_client = concat!(
@@ -124,8 +114,8 @@ fn controls_are_shared_only_by_cells_with_the_same_checks() {
     for pin in ["4.1.2", "4.3.1"] {
         let unit_id = control(&format!("example/by-version@kafka-{pin}"));
         assert_eq!(unit_id, format!("example.by-version@kafka-{pin}+rdkafka~no-inbox"));
-        let subject = unit(&plan, &format!("example.by-version@kafka-{pin}+rdkafka"));
-        assert_eq!(unit(&plan, &unit_id).checks, subject.checks);
+        let subject = plan.unit(&format!("example.by-version@kafka-{pin}+rdkafka")).unwrap();
+        assert_eq!(plan.unit(&unit_id).unwrap().checks, subject.checks);
     }
 }
 
@@ -133,7 +123,7 @@ fn controls_are_shared_only_by_cells_with_the_same_checks() {
 fn control_cells_have_expectations_but_no_known_issues() {
     let request = Request { subjects: SubjectMode::OnlyControls, ..request() };
     let mut loaded = FIXTURES.clone();
-    let plan = planned(&loaded, &request);
+    let plan = build_or_panic(&loaded, &request);
     assert!(plan.cells.iter().all(|cell| cell.known.is_empty()));
     let cells = || plan.cells.iter().filter(|cell| cell.scenario == SCENARIO);
     let ids: Vec<&str> = cells().map(|cell| cell.id.split('+').next().unwrap()).collect();
@@ -149,7 +139,7 @@ fn control_cells_have_expectations_but_no_known_issues() {
     let effects =
         serde_json::from_str(r#"{"effects":{"of":"all","count":{"exactly":2}}}"#).unwrap();
     by_version(&mut loaded).controls[0].value.change.checks.push(effects);
-    assert_eq!(expected(&planned(&loaded, &request), first), before[1..]);
+    assert_eq!(expected(&build_or_panic(&loaded, &request), first), before[1..]);
 }
 
 /// The name of a field, and a change to it.
@@ -197,7 +187,8 @@ fn every_field_of_a_deviation_changes_the_plan() {
     for (field, edit) in edits {
         let mut loaded = FIXTURES.clone();
         edit(&mut loaded);
-        let after = Plan { suite_hash: before.suite_hash.clone(), ..planned(&loaded, &request()) };
+        let after =
+            Plan { suite_hash: before.suite_hash.clone(), ..build_or_panic(&loaded, &request()) };
         assert_ne!(after, before, "{field}");
     }
 }

@@ -46,22 +46,29 @@ pub(crate) enum Fingerprints {
 }
 
 impl Fingerprints {
-    pub(crate) fn from_plan(plan: &Plan) -> Self {
-        let units: BTreeMap<&String, &Unit> =
-            plan.units.iter().map(|unit| (&unit.id, unit)).collect();
+    pub(crate) fn from_plans<'a>(plans: impl IntoIterator<Item = &'a Plan>) -> Self {
         let mut by_key: BTreeMap<ScenarioKey, BTreeSet<String>> = BTreeMap::new();
-        for cell in &plan.cells {
-            let key =
-                ScenarioKey::from_cell_id(&cell.id, &cell.broker.to_string(), &cell.client.library);
-            let repeat = cell.rate.as_ref().map(|rate| (rate.others.len() + 1, rate.at_least));
-            let criteria = PassCriteria { hazard: cell.hazard, repeat };
-            let subjects = cell.subject_ids().map(|unit_id| (key.clone(), unit_id));
-            let controls =
-                cell.controls.iter().map(|control| (key.for_control(&control.id), &control.unit));
-            for (key, unit_id) in subjects.chain(controls) {
-                if let Some(unit) = units.get(unit_id) {
-                    let hashes = unit_hashes(&as_written(unit), criteria);
-                    by_key.entry(key).or_default().insert(hashes.concat());
+        for plan in plans {
+            let units: BTreeMap<&String, &Unit> =
+                plan.units.iter().map(|unit| (&unit.id, unit)).collect();
+            for cell in &plan.cells {
+                let key = ScenarioKey::from_cell_id(
+                    &cell.id,
+                    &cell.broker.to_string(),
+                    &cell.client.library,
+                );
+                let repeat = cell.rate.as_ref().map(|rate| (rate.others.len() + 1, rate.at_least));
+                let criteria = PassCriteria { hazard: cell.hazard, repeat };
+                let subjects = cell.subject_ids().map(|unit_id| (key.clone(), unit_id));
+                let controls = cell
+                    .controls
+                    .iter()
+                    .map(|control| (key.for_control(&control.id), &control.unit));
+                for (key, unit_id) in subjects.chain(controls) {
+                    if let Some(unit) = units.get(unit_id) {
+                        let hashes = unit_hashes(&as_written(unit), criteria);
+                        by_key.entry(key).or_default().insert(hashes.concat());
+                    }
                 }
             }
         }

@@ -49,11 +49,11 @@ fn try_plan(request: &Request) -> Result<Plan, Vec<Problem>> {
     build_with_warnings(&SUITES, request).map(|(plan, _)| plan)
 }
 
-fn fixture_suite(name: &str) -> LoadedFiles {
+pub(super) fn fixture_suite(name: &str) -> LoadedFiles {
     load(&[format!("{VALID}/{name}.yaml"), format!("{VALID}/pins.yaml")])
 }
 
-fn build_or_panic(loaded: &LoadedFiles, request: &Request) -> Plan {
+pub(super) fn build_or_panic(loaded: &LoadedFiles, request: &Request) -> Plan {
     build(loaded, request).unwrap_or_else(|problems| panic!("{}", problems[0]))
 }
 
@@ -185,7 +185,7 @@ fn client_versions_get_separate_cells_and_units() {
     assert_eq!(units.len(), both.units.len());
     assert_eq!(both.units.len(), 2 * plan_with(&[], &[]).units.len());
     for cell in &both.cells {
-        let subject = both.units.iter().find(|unit| unit.id == cell.subject).unwrap();
+        let subject = both.unit(&cell.subject).unwrap();
         assert_eq!(subject.worker_manifest, cell.worker);
         assert!(subject.id.contains(&cell.client.version), "{}", subject.id);
     }
@@ -200,7 +200,7 @@ fn a_scenario_with_an_old_client_needs_an_upgrade_path() {
     let lack = kafka.unsupported.as_ref().unwrap();
     assert!(lack.reason.contains("client_paths"), "{lack:?}");
     assert!(pulsar.unsupported.is_none() && pulsar.client.version == "6.9.1");
-    let subject = plan.units.iter().find(|unit| unit.id == pulsar.subject).unwrap();
+    let subject = plan.unit(&pulsar.subject).unwrap();
     let manifest = |worker: &str| subject.manifest_name_for(&subject.workers[worker]);
     assert_ne!(manifest("before"), manifest("consumer"));
     assert_eq!(manifest("consumer"), manifest("producer"));
@@ -273,7 +273,7 @@ fn a_producer_with_another_library_has_its_own_pin() {
     let ids: Vec<&str> = mixed.cells.iter().map(|cell| cell.id.as_str()).collect();
     let mixed_id = "example/one@kafka-4.3.1+rdkafka-0.39.0+by-kafka-clients-4.3.1";
     assert_eq!(ids, [mixed_id, "example/one@kafka-4.3.1+kafka-clients-4.3.1"]);
-    let unit = mixed.units.iter().find(|unit| unit.id == mixed.cells[0].subject).unwrap();
+    let unit = mixed.unit(&mixed.cells[0].subject).unwrap();
     let names: Vec<&str> = unit.manifest_names().map(String::as_str).collect();
     assert_eq!(names, ["example", "other"]);
     let producer = PinSubject::Producer("kafka-clients".to_owned());

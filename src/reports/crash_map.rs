@@ -2,8 +2,8 @@
 //! The console, Markdown and HTML reports share them.
 
 use super::text::{self, escape_short};
-use crate::names::Outcome;
-use crate::plan::{CrashPoint, FrameSide};
+use crate::names::{Outcome, serialized_name};
+use crate::plan::CrashPoint;
 use crate::verdict::crash_map::{CrashMap, CrashRow, CrashWindow, Harm};
 
 pub(crate) const HEADINGS: [&str; 8] = [
@@ -39,10 +39,7 @@ fn has_verdict(row: &CrashRow) -> bool {
 }
 
 fn describe_point(point: &CrashPoint) -> String {
-    let side = match point.moment {
-        FrameSide::Before => "before",
-        FrameSide::After => "after",
-    };
+    let side = serialized_name(&point.moment);
     format!("{side} {} ({})", text::escape_line_max(&point.name(), 80), point.server)
 }
 
@@ -89,6 +86,7 @@ fn describe_window(window: &CrashWindow) -> String {
 mod tests {
     use super::*;
     use crate::names::ServerKind;
+    use crate::plan::FrameSide;
 
     fn summary(outcomes: &[Outcome]) -> Vec<String> {
         let point = CrashPoint {

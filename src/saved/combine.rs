@@ -99,8 +99,7 @@ fn keeps_early_end(part: &RunPart, cell: &CellReport) -> bool {
 fn was_interrupted(part: &RunPart, cell: &CellReport) -> bool {
     let planned = part.evidence.plan.cells.iter().find(|planned| planned.id == cell.id);
     let Some(planned) = planned else { return false };
-    let repetitions = planned.rate.iter().flat_map(|rate| &rate.others);
-    std::iter::once(&planned.subject).chain(repetitions).any(|unit| {
+    planned.subject_ids().any(|unit| {
         let Some(Ok(path)) = part.evidence.files.get(unit) else { return false };
         let Ok(history) = History::read_global(path) else { return false };
         history.events().any(|event| matches!(event, Event::Interrupted {}))

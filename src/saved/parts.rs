@@ -1,7 +1,7 @@
 //! Loads a run as a list of parts: one for a plain run, several for the result of `report merge`.
 //! Each cell is judged in its own part, with the baseline and controls that ran beside it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -15,7 +15,6 @@ use super::{
 use crate::evidence::hashing::root_hash;
 use crate::evidence::source::HistorySource;
 use crate::plan::Plan;
-use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
 use crate::reports::service::facts::ServiceFacts;
 use crate::verdict::{self, REVISION, RunEvidence, RunReport};
 
@@ -165,7 +164,7 @@ impl SavedRun {
             let plan = plan.keep_cells(&remaining);
             merged.cells.extend(plan.cells);
             for unit in plan.units {
-                match merged.units.iter().find(|existing| existing.id == unit.id) {
+                match merged.unit(&unit.id) {
                     None => merged.units.push(unit),
                     Some(existing) if *existing == unit => {}
                     Some(_) => return Err(MergeError::ConflictingUnit(unit.id)),
@@ -205,15 +204,4 @@ fn read_unchanged_plan(dir: &Path) -> Result<Plan, EvidenceError> {
         super::require_unchanged_plan(dir, &record)?;
     }
     Ok(plan)
-}
-
-pub(crate) fn fingerprints<'a>(plans: impl IntoIterator<Item = &'a Plan>) -> Fingerprints {
-    let mut merged: BTreeMap<ScenarioKey, BTreeSet<String>> = BTreeMap::new();
-    for plan in plans {
-        let Fingerprints::Planned(hashes_by_key) = Fingerprints::from_plan(plan) else { continue };
-        for (key, hashes) in hashes_by_key {
-            merged.entry(key).or_default().extend(hashes);
-        }
-    }
-    Fingerprints::Planned(merged)
 }

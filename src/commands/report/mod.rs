@@ -14,6 +14,7 @@ use crate::commands::runner::directory_lock::DirectoryLock;
 use crate::commands::runner::output_files;
 use crate::names::user_file::{self, FileKind, ReadError};
 use crate::names::{Outcome, serialized_name};
+use crate::plan::fingerprint::Fingerprints;
 use crate::reports::conformance::coverage::Coverage;
 use crate::reports::conformance::file::{ParseError, comparison_table};
 use crate::reports::conformance::profile_result::ProfileResult;
@@ -24,7 +25,7 @@ use crate::reports::conformance::{
 use crate::reports::html::conformance::{CONFORMANCE_PAGE, ConformancePage};
 use crate::reports::{checksum, write_atomically};
 use crate::saved::EvidenceError;
-use crate::saved::parts::{SavedRun, fingerprints};
+use crate::saved::parts::SavedRun;
 use crate::suite::loading::parse::{DocumentError, SerializeError, parse_document, to_yaml};
 use crate::verdict::RunReport;
 
@@ -206,7 +207,7 @@ pub(crate) fn conformance_file(
     report: &RunReport,
     implementation: Implementation,
 ) -> Conformance {
-    let scenarios = fingerprints(run.parts.iter().map(|part| &part.evidence.plan));
+    let scenarios = Fingerprints::from_plans(run.parts.iter().map(|part| &part.evidence.plan));
     let revision = run.oldest_revision();
     Conformance::from_report(report, &scenarios, &run.plan_sha256(), revision, implementation)
 }

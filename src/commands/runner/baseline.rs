@@ -36,7 +36,7 @@ impl ComparedRun {
         let has_plan =
             !planned.is_empty() && report.cells.iter().all(|cell| planned.contains(&cell.id));
         let fingerprints = if has_plan {
-            Some(parts::fingerprints(plans))
+            Some(Fingerprints::from_plans(plans))
         } else {
             Fingerprints::from_suite_hash(hash)
         };
@@ -74,7 +74,7 @@ impl ComparedRun {
 
     fn shares_a_scenario(&self, plan: &Plan) -> bool {
         let Some(before) = &self.fingerprints else { return false };
-        let now = Fingerprints::from_plan(plan);
+        let now = Fingerprints::from_plans([plan]);
         let reported = self.report.cells.iter();
         let reported = reported.map(|cell| {
             ScenarioKey::from_cell_id(&cell.id, &cell.broker.name, &cell.client.family)

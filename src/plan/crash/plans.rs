@@ -9,6 +9,7 @@ use crate::checks::spec::frame::{
     AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec,
 };
 use crate::names::identity::{CellId, Suffix};
+use crate::names::serialized_name;
 use crate::plan::{Cell, CrashPoint, FrameSide, Plan, Unit, UnitRole};
 use crate::suite::definition::manifest::MissingCapability;
 
@@ -63,7 +64,7 @@ pub fn plan_recording(plan: &Plan) -> Result<(Plan, SweepTarget), SweepError> {
     if let Some(gap) = &cell.unsupported {
         return Err(SweepError::Unsupported { cell: cell.id.clone(), gap: gap.clone() });
     }
-    let subject = plan.units.iter().find(|unit| unit.id == cell.subject);
+    let subject = plan.unit(&cell.subject);
     let subject = subject.ok_or_else(|| SweepError::NoUnit { cell: cell.id.clone() })?;
     let [FaultSpec::Frame(fault)] = subject.faults.as_slice() else {
         return Err(SweepError::NotOneFrameFault { scenario: cell.scenario.clone() });
@@ -100,8 +101,7 @@ pub fn plan_crash_points(
 ) -> Plan {
     let mut sweep = first_stage.clone();
     let Some(original) = plan.cells.first() else { return sweep };
-    let subject = plan.units.iter().find(|unit| unit.id == original.subject);
-    let Some(subject) = subject else { return sweep };
+    let Some(subject) = plan.unit(&original.subject) else { return sweep };
     let Some(cell) = first_stage.cells.first() else { return sweep };
     sweep.cells.clear();
     for (number, trip) in (1_u32..).zip(trips) {
@@ -178,7 +178,7 @@ fn crash_cell(
         SweepMode::Cut => "the connection is closed",
     };
     let CrashPoint { frame, nth, server, .. } = &point;
-    let side = side_name(point.moment);
+    let side = serialized_name(&point.moment);
     Cell {
         id: with_suffix(id, suffix),
         scenario: format!("{scenario}{suffix}"),
@@ -187,13 +187,6 @@ fn crash_cell(
         subject: unit_id.to_owned(),
         crash_point: Some(point),
         ..cell.clone()
-    }
-}
-
-fn side_name(side: FrameSide) -> &'static str {
-    match side {
-        FrameSide::Before => "before",
-        FrameSide::After => "after",
     }
 }
 
@@ -209,7 +202,7 @@ fn id_suffix(point: &CrashPoint) -> String {
         kebab_name.push(character.to_ascii_lowercase());
     }
     let ordinal = if point.nth > 1 { format!("-{}", point.nth) } else { String::new() };
-    format!("-{:02}-{}-{kebab_name}{ordinal}", point.place, side_name(point.moment))
+    format!("-{:02}-{}-{kebab_name}{ordinal}", point.place, serialized_name(&point.moment))
 }
 
 /// Appends the suffix to the scenario in an id of the form `property/scenario@versions`.

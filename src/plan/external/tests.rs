@@ -12,7 +12,9 @@ use crate::checks::spec::FaultSpec;
 use crate::checks::spec::duration::DurationSpec;
 use crate::names::BrokerKind;
 use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
+use crate::plan::tests::build_or_panic;
 use crate::plan::{Plan, Request, Unit};
+use crate::suite::load;
 
 fn core_plan() -> Plan {
     let path = Path::new("fixtures/workers/rust/worker.yaml");
@@ -22,8 +24,7 @@ fn core_plan() -> Plan {
         manifests: vec![crate::suite::definition::manifest::load(path).unwrap()],
         ..Request::default()
     };
-    let plan = crate::plan::build(&crate::suite::load(&["suites"]), &request);
-    plan.unwrap_or_else(|problems| panic!("{}", problems[0]))
+    build_or_panic(&load(&["suites"]), &request)
 }
 
 fn on_default_kafka(plan: Plan) -> Plan {
@@ -33,7 +34,7 @@ fn on_default_kafka(plan: Plan) -> Plan {
 fn subject<'a>(plan: &'a Plan, scenario: &str) -> &'a Unit {
     let mut cells = plan.cells.iter().filter(|cell| cell.broker == BrokerKind::Kafka);
     let cell = cells.find(|cell| cell.scenario == scenario).unwrap();
-    plan.units.iter().find(|unit| unit.id == cell.subject).unwrap()
+    plan.unit(&cell.subject).unwrap()
 }
 
 fn option<'a>(unit: &'a Unit, name: &'a str) -> &'a str {
@@ -64,8 +65,8 @@ fn timers_keep_their_ratios() {
 fn every_core_cell_keeps_its_support_and_its_fingerprint() {
     let original = core_plan();
     let adapted = on_default_kafka(original.clone());
-    let before = Fingerprints::from_plan(&original);
-    let after = Fingerprints::from_plan(&adapted);
+    let before = Fingerprints::from_plans([&original]);
+    let after = Fingerprints::from_plans([&adapted]);
     for cell in &adapted.cells {
         let planned = original.cells.iter().find(|planned| planned.id == cell.id).unwrap();
         assert_eq!(cell.unsupported, planned.unsupported, "{}", cell.id);
@@ -113,11 +114,7 @@ fn share_plan(prepare: impl FnOnce(&mut Request)) -> Plan {
         ..Request::default()
     };
     prepare(&mut request);
-    let plan = crate::plan::build(
-        &crate::suite::load(&["suites/share-groups", "suites/pins.yaml"]),
-        &request,
-    );
-    plan.unwrap_or_else(|problems| panic!("{}", problems[0]))
+    build_or_panic(&load(&["suites/share-groups", "suites/pins.yaml"]), &request)
 }
 
 fn missing_capability<'a>(plan: &'a Plan, scenario: &str) -> Option<&'a str> {

@@ -10,13 +10,9 @@ use crate::checks::PinSubject;
 use crate::checks::spec::script::{Action, CAPABILITY, TOPICS_CAPABILITY};
 use crate::names::{BrokerKind, ServerKind};
 use crate::plan::external::{self, BrokerSettings};
-use crate::plan::{Cell, Plan, Request, SubjectMode, Unit, build};
+use crate::plan::tests::fixture_suite;
+use crate::plan::{Cell, Request, SubjectMode, Unit, build};
 use crate::suite::definition::manifest::{self, ClientManifest};
-use crate::suite::{LoadedFiles, load};
-
-fn suite() -> LoadedFiles {
-    load(&["fixtures/suites/valid/script.yaml", "fixtures/suites/valid/pins.yaml"])
-}
 
 /// A request with a worker that can run every script of the suite until `edit` changes its clients.
 fn request(edit: fn(&mut ClientManifest)) -> Request {
@@ -32,40 +28,36 @@ fn request(edit: fn(&mut ClientManifest)) -> Request {
     Request { sets, manifests: vec![worker], ..Request::default() }
 }
 
-fn unit<'a>(plan: &'a Plan, id: &str) -> &'a Unit {
-    plan.units.iter().find(|unit| unit.id == id).unwrap()
-}
-
 fn calls(unit: &Unit) -> Vec<(Action, Option<u32>)> {
     unit.script().unwrap().steps.iter().map(|step| (step.action, step.count)).collect()
 }
 
 #[test]
 fn cells_on_one_server_share_a_baseline_and_a_control() {
-    let plan = build(&suite(), &request(|_| {})).unwrap();
+    let plan = build(&fixture_suite("script"), &request(|_| {})).unwrap();
     let [nack, retry, commit] = plan.cells.as_slice() else { panic!("{:#?}", plan.cells) };
     assert_eq!((&nack.baseline, &nack.controls), (&retry.baseline, &retry.controls));
     assert_eq!(commit.baseline, "script-baseline@kafka-4.3.1+rdkafka");
     assert_eq!(plan.units.len(), 8, "four subjects, and two more units for each broker");
 
-    let baseline = unit(&plan, &nack.baseline);
+    let baseline = plan.unit(&nack.baseline).unwrap();
     assert_eq!(calls(baseline), [(Action::Send, Some(3)), (Action::Receive, Some(3))]);
-    let control = unit(&plan, &nack.controls[0].unit);
+    let control = plan.unit(&nack.controls[0].unit).unwrap();
     assert_eq!(calls(control), [(Action::Send, Some(2)), (Action::SendAndLose, Some(1))]);
     assert_eq!(nack.controls[0].caught_by, "delivered");
     for shared in [baseline, control] {
-        assert_eq!(shared.server, unit(&plan, &nack.subject).server);
+        assert_eq!(shared.server, plan.unit(&nack.subject).unwrap().server);
         assert_eq!((shared.topology.partitions, shared.workload.events), (1, 3));
         assert!(shared.topology.dead_letter.is_none() && shared.topology.settings.is_empty());
     }
     assert_eq!(nack.known[0].check, "no_needless_redelivery");
-    assert_eq!(unit(&plan, &nack.subject).retry_topic_destination(), None);
-    assert_eq!(unit(&plan, &retry.subject).retry_topic_destination(), Some("work"));
+    assert_eq!(plan.unit(&nack.subject).unwrap().retry_topic_destination(), None);
+    assert_eq!(plan.unit(&retry.subject).unwrap().retry_topic_destination(), Some("work"));
 }
 
 #[test]
 fn a_script_has_no_workers_and_no_database_pin() {
-    let plan = build(&suite(), &request(|_| {})).unwrap();
+    let plan = build(&fixture_suite("script"), &request(|_| {})).unwrap();
     assert!(plan.cells.iter().all(|cell| cell.database_pin.is_empty()));
     for unit in &plan.units {
         assert!(unit.workers.is_empty() && unit.phases.is_empty() && unit.checks.is_empty());
@@ -78,7 +70,7 @@ fn a_script_has_no_workers_and_no_database_pin() {
 #[test]
 fn a_cell_is_unsupported_without_a_capability_or_a_call() {
     let missing = |edit: fn(&mut ClientManifest)| -> Vec<String> {
-        let plan = build(&suite(), &request(edit)).unwrap();
+        let plan = build(&fixture_suite("script"), &request(edit)).unwrap();
         let capability = |cell: Cell| cell.unsupported.map(|lack| lack.capability);
         plan.cells.into_iter().map(|cell| capability(cell).unwrap_or_default()).collect()
     };
@@ -95,8 +87,7 @@ fn a_cell_is_unsupported_without_a_capability_or_a_call() {
 
 #[test]
 fn a_worker_gets_only_the_fields_and_calls_that_it_lists() {
-    let suite =
-        load(&["fixtures/suites/valid/script-faults.yaml", "fixtures/suites/valid/pins.yaml"]);
+    let suite = fixture_suite("script-faults");
     let request = request(|client| {
         client.vary = serde_json::from_value(json!({"calls": ["commit_transaction"]})).unwrap();
     });
@@ -116,7 +107,7 @@ fn an_option_that_the_client_rejects_is_reported_in_the_script() {
             options.producer.clear();
         }
     });
-    let problems = build(&suite(), &request).unwrap_err();
+    let problems = build(&fixture_suite("script"), &request).unwrap_err();
     assert_eq!(problems[0].message, "the client `rdkafka` has no option `linger.ms`");
     assert!(problems[0].rendered.contains("producer: {linger.ms: 5}"), "{}", problems[0]);
     assert!(!problems[0].help.contains("client_options"), "{}", problems[0]);
@@ -125,7 +116,7 @@ fn an_option_that_the_client_rejects_is_reported_in_the_script() {
 #[test]
 fn the_shared_control_can_be_the_subject() {
     let request = Request { subjects: SubjectMode::OnlyControls, ..request(|_| {}) };
-    let plan = build(&suite(), &request).unwrap();
+    let plan = build(&fixture_suite("script"), &request).unwrap();
     assert_eq!((plan.cells.len(), plan.units.len()), (3, 4));
     assert_eq!(plan.cells[2].subject, "script-baseline@kafka-4.3.1+rdkafka~lost-publish");
 }
@@ -133,7 +124,7 @@ fn the_shared_control_can_be_the_subject() {
 #[test]
 fn a_cluster_must_accept_the_session_timeout_of_a_script() {
     let missing = |minimum_ms: u64| {
-        let plan = build(&suite(), &request(|_| {})).unwrap();
+        let plan = build(&fixture_suite("script"), &request(|_| {})).unwrap();
         let declared = json!({"group.min.session.timeout.ms": minimum_ms});
         let settings: BrokerSettings = serde_json::from_value(declared).unwrap();
         let mut plan = external::restrict(plan, "cluster.yaml", BrokerKind::Kafka, &settings);

@@ -17,7 +17,7 @@ pub(crate) use self::files::{ConfigError, ConfigFiles, FileError};
 pub(crate) use self::reasons::Reason;
 use super::{Plan, ServerKey};
 use crate::checks::spec::swap::ServerUpgradePath;
-use crate::names::BrokerKind;
+use crate::names::{BrokerKind, pulsar_node};
 
 /// What one version of a server takes from its files. It has no value that is left out, because
 /// that can be a secret.
@@ -65,8 +65,7 @@ impl ServerKey {
 
     /// The value in place of a number of replicas that this server cannot keep without one node.
     pub(crate) fn lowered_replicas(&self, key: &str, value: &str) -> Option<u32> {
-        const PULSAR_BOOKIES: u32 = 3;
-        let nodes = if self.is_pulsar_cluster() { PULSAR_BOOKIES } else { self.nodes };
+        let nodes = if self.is_pulsar_cluster() { pulsar_node::BOOKIES } else { self.nodes };
         let limit = nodes.saturating_sub(1).max(1);
         let is_too_high = value.parse::<u32>().is_ok_and(|wanted| wanted > limit);
         (is_too_high && reasons::counts_replicas(key)).then_some(limit)

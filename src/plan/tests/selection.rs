@@ -129,7 +129,7 @@ fn repetitions_have_separate_cells_and_subjects_but_share_controls() {
         assert_eq!(third.id, format!("{}#3", first.id));
         assert_eq!(second.subject, format!("{}#2", first.subject));
         assert_eq!((&first.controls, &first.baseline), (&second.controls, &second.baseline));
-        let seed = |id: &str| thrice.units.iter().find(|unit| unit.id == id).unwrap().seed;
+        let seed = |id: &str| thrice.unit(id).unwrap().seed;
         assert_ne!(seed(&first.subject), seed(&second.subject));
         assert!(once.cells.contains(first));
     }
@@ -178,17 +178,14 @@ fn a_scenario_with_repeat_is_one_cell_with_a_unit_for_each_run() {
     let id = &cell.subject;
     assert_eq!(rate.others, [format!("{id}+run-2"), format!("{id}+run-3")]);
     assert_eq!(rate.at_least, 3);
-    let units: Vec<&Unit> = cell
-        .subject_ids()
-        .map(|id| plan.units.iter().find(|unit| unit.id == *id).unwrap())
-        .collect();
+    let units: Vec<&Unit> = cell.subject_ids().map(|id| plan.unit(id).unwrap()).collect();
     let seeds: BTreeSet<u64> = units.iter().map(|unit| unit.seed).collect();
     assert_eq!(seeds.len(), 3);
     assert!(units.iter().all(|unit| unit.role == UnitRole::Subject));
     assert!(plan.cells[1..].iter().all(|cell| cell.rate.is_none()));
     // The scenario's seed overrides the plan's seed, but only for the subject's units.
     let reseeded = planned(&Request { seed: 8, ..request.clone() });
-    let seed = |plan: &Plan, id: &str| plan.units.iter().find(|unit| unit.id == id).unwrap().seed;
+    let seed = |plan: &Plan, id: &str| plan.unit(id).unwrap().seed;
     assert!(cell.subject_ids().all(|id| seed(&plan, id) == seed(&reseeded, id)));
     assert_ne!(seed(&plan, &cell.baseline), seed(&reseeded, &cell.baseline));
     assert_eq!(

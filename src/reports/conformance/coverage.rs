@@ -6,7 +6,7 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 
-use super::profile_result::ProfileResults;
+use super::profile_result::{ProfileResults, scenario_key};
 use super::standings::Standings;
 use super::{Conformance, LevelResult};
 use crate::names::{Level, Outcome};
@@ -47,8 +47,7 @@ impl Coverage {
         let mut coverage = Self::default();
         let mut covered = BTreeSet::new();
         for cell in &report.cells {
-            let key =
-                ScenarioKey::from_cell_id(&cell.id, &cell.broker.to_string(), &cell.client.library);
+            let key = scenario_key(cell);
             if tested.is_some_and(|tested| is_official(cell, &key, tested, &official)) {
                 covered.insert(format!("{}+{}", key.name, cell.client.library));
             } else {

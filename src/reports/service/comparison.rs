@@ -129,7 +129,7 @@ pub(crate) fn read_changes(dir: &Path, plan: &Plan, source: HistorySource<'_>) -
         return Changes::default();
     };
     let size_of = |cell: &Cell| {
-        let reference = plan.units.iter().find(|unit| unit.id == cell.baseline)?;
+        let reference = plan.unit(&cell.baseline)?;
         Some((reference.workload.events, reference.topology.partitions))
     };
     let is_comparable = |cell: &&Cell| {

@@ -47,7 +47,7 @@ pub(crate) struct ScenarioEvidence<'a> {
 /// Whether the run of these plans gets a service result. A sweep has its crash map instead.
 pub(crate) fn tests_only_services<'a>(plans: impl IntoIterator<Item = &'a Plan>) -> bool {
     let tests_service = |(plan, cell): (&Plan, &Cell)| {
-        let Some(unit) = unit_of(plan, &cell.subject) else { return false };
+        let Some(unit) = plan.unit(&cell.subject) else { return false };
         // The first release of `try` had no `state` check.
         let is_generated = SettingNames::of_property(&cell.property) == SettingNames::FLAGS;
         let is_compared = is_generated || unit.state_check().is_some();
@@ -59,12 +59,8 @@ pub(crate) fn tests_only_services<'a>(plans: impl IntoIterator<Item = &'a Plan>)
     supported.peek().is_some() && supported.all(tests_service)
 }
 
-fn unit_of<'a>(plan: &'a Plan, id: &str) -> Option<&'a Unit> {
-    plan.units.iter().find(|unit| unit.id == id)
-}
-
 pub(in crate::reports) fn subject_of<'a>(plan: &'a Plan, cell: &CellReport) -> Option<&'a Unit> {
-    unit_of(plan, &plan.cells.iter().find(|planned| planned.id == cell.id)?.subject)
+    plan.unit(&plan.cells.iter().find(|planned| planned.id == cell.id)?.subject)
 }
 
 impl<'a> ScenarioEvidence<'a> {
@@ -76,7 +72,7 @@ impl<'a> ScenarioEvidence<'a> {
         source: HistorySource<'_>,
     ) -> Self {
         let planned = plan.cells.iter().find(|planned| planned.id == cell.id);
-        let repetition = cell.rate.as_ref().and_then(|rate| unit_of(plan, &rate.shown));
+        let repetition = cell.rate.as_ref().and_then(|rate| plan.unit(&rate.shown));
         let unit = fault_free::failed_unit(plan, cell).or(repetition).or(subject_of(plan, cell));
         let changes = unit.and_then(|unit| changes_of(unit, source));
 
@@ -146,7 +142,7 @@ pub(crate) fn read_footprint(
     source: HistorySource<'_>,
 ) -> Option<String> {
     let planned = plan.cells.iter().find(|planned| planned.id == cell.id)?;
-    let subject = unit_of(plan, &planned.subject)?;
+    let subject = plan.unit(&planned.subject)?;
     // The references of a large volume get their events in groups.
     let small_reference = subject.state_check()?.small_references.first();
     let serial_id = small_reference.or(planned.burst_id().map(|_| &planned.baseline))?;

@@ -34,12 +34,11 @@ pub(crate) fn read(
     event: Option<&str>,
     source: HistorySource<'_>,
 ) -> Option<EventTimeline> {
-    let find_unit = |id: &str| plan.units.iter().find(|unit| unit.id == id);
-    let unit = find_unit(logs::shown_unit(cell)?)?;
+    let unit = plan.unit(logs::shown_unit(cell)?)?;
     let event = event.map(String::from).or_else(|| cell.timeline.shown_events.first().cloned())?;
     let loaded = source.load(&unit.id, true)?.ok()?;
     let history = &*loaded.excerpt(std::slice::from_ref(&event)).ok()?;
-    let reference = unit.state_check().and_then(|check| find_unit(check.references.first()?));
+    let reference = unit.state_check().and_then(|check| plan.unit(check.references.first()?));
     let (fault_free, check_in_tables) =
         &reference.and_then(|unit| read_fault_free(unit, &event, source)).unwrap_or_default();
     let CellReport { findings, anomalies, timeline, .. } = cell;

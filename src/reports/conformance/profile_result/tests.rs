@@ -40,7 +40,7 @@ fn passing_report(plan: &Plan) -> RunReport {
 fn result_after(plan: &Plan, edit: impl FnOnce(&mut RunReport)) -> ProfileResult {
     let mut report = passing_report(plan);
     edit(&mut report);
-    let coverage = Coverage::measure(&report, Some(&Fingerprints::from_plan(plan)), REVISION);
+    let coverage = Coverage::measure(&report, Some(&Fingerprints::from_plans([plan])), REVISION);
     let mut results = judge(&report, &coverage.unofficial, REVISION);
     assert_eq!(results.len(), 1);
     results.pop_first().unwrap().1
@@ -193,7 +193,7 @@ fn a_feature_that_cannot_be_tested_on_a_cluster_is_listed() {
 fn standings_after(plan: &Plan, edit: impl FnOnce(&mut RunReport)) -> Standings {
     let mut report = passing_report(plan);
     edit(&mut report);
-    let coverage = Coverage::measure(&report, Some(&Fingerprints::from_plan(plan)), REVISION);
+    let coverage = Coverage::measure(&report, Some(&Fingerprints::from_plans([plan])), REVISION);
     Assessment::of(&report, &coverage.unofficial, REVISION).standings()
 }
 

@@ -79,9 +79,7 @@ pub(super) fn validate(validator: &mut Validator) {
 
 /// An unknown worker is reported elsewhere.
 fn require_service(validator: &mut Validator, route: &YamlPath, name: &str) {
-    let Some(worker) = validator.scenario.workers.get(name).map(|worker| &worker.value) else {
-        return;
-    };
+    let Some(worker) = validator.worker(name) else { return };
     if worker.role != Role::Consumer || worker.program.is_none() {
         let message = format!("worker `{name}` must be a consumer with a `program`");
         validator.report(Rule::WrongForRole, route, message);
