@@ -58,7 +58,7 @@ pub use crate::reports::logs::{LogTail, tails as log_tails};
 pub use crate::reports::markdown::render as render_markdown;
 pub use crate::reports::{Diagnostics, write_all as write_reports};
 pub use crate::saved::{read_evidence, read_plan};
-pub use crate::servers::proxy::{FrameInjection, ProxyHooks, ProxyListener};
+pub use crate::servers::proxy::{ProxyHooks, ProxyListener};
 pub use crate::suite::definition::control_spec::Defect;
 pub use crate::suite::definition::deviations::{DeviationFrequency, DeviationsFile};
 pub use crate::suite::definition::effective_scenario::EffectiveScenario;

@@ -7,9 +7,7 @@ mod load;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
-use ackproof::internals::{
-    Frame, FrameInjection, Process, ProxyHooks, ProxyListener, ServerKind, SocketOwner,
-};
+use ackproof::internals::{Process, ProxyHooks, ProxyListener, ServerKind, SocketOwner};
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -47,12 +45,6 @@ impl ProxyHooks for PassiveObserver {
     fn wants(&self, _: ServerKind) -> BTreeSet<String> {
         ["ProduceResponse", "SendReceipt"].map(String::from).into()
     }
-
-    fn injection_for(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<FrameInjection> {
-        None
-    }
-
-    fn injected(&self, _: FrameInjection, _: &Process, _: &Frame, _: u32) {}
 }
 
 async fn serve(server: &str, port: &str, mode: &str) -> Result<(), BoxError> {

@@ -1,6 +1,5 @@
 //! Polls for a condition until a deadline. A timeout names the condition and the last observation.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

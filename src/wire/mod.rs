@@ -26,23 +26,18 @@ pub(crate) mod sql_tokens;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-pub(crate) use classify::{is_acknowledgment, is_delivery};
-pub(crate) use classify::{is_background, response_kind_for};
+pub(crate) use classify::{is_acknowledgment, is_background, is_delivery, response_kind_for};
 pub(crate) use dissector::{Dissector, FrameLength, ParsedFrame, Rewrite, is_tls_handshake};
 pub use error::BrokerError;
-pub(crate) use error::ErrorInjection;
 use error::Failure;
-pub(crate) use error::possible_error;
+pub(crate) use error::{ErrorInjection, possible_error};
 pub(crate) use event_filter::EventFrameFilter;
 pub use event_index::EventIndex;
-pub(crate) use kafka::api_name as kafka_api_name;
-pub(crate) use kafka::{group_member_id, group_timeouts_ms};
+pub(crate) use kafka::{api_name as kafka_api_name, group_member_id, group_timeouts_ms};
 use operation::InterceptedFrame;
-pub(crate) use postgres::SqlError;
-pub(crate) use postgres::changes_schema;
 pub(crate) use postgres::event_ids::find_events;
-pub(crate) use pulsar::batch;
-pub(crate) use pulsar::protobuf;
+pub(crate) use postgres::{SqlError, changes_schema};
+pub(crate) use pulsar::{batch, protobuf};
 
 use crate::names::ServerKind;
 use crate::names::client_setting::ClientSetting;

@@ -27,11 +27,10 @@ static UNTAGGED: Mutex<BTreeMap<Identity, Untagged>> = Mutex::new(BTreeMap::new(
 
 /// The pid and the tag of each, by ascending pid.
 pub(super) fn tagged_processes() -> Vec<(u32, String)> {
-    let known = || UNTAGGED.lock();
     let processes = identities();
     let mut tagged = Vec::new();
     for identity @ (pid, _) in processes.iter().copied() {
-        let earlier = known().get(&identity).copied();
+        let earlier = UNTAGGED.lock().get(&identity).copied();
         let now = Instant::now();
         let (tag, state) = match earlier {
             Some(Untagged::ForGood) => (tag_in_limit(pid), None),
@@ -42,17 +41,17 @@ pub(super) fn tagged_processes() -> Vec<(u32, String)> {
         };
         match (tag, state) {
             (Some(tag), _) => {
-                known().remove(&identity);
+                UNTAGGED.lock().remove(&identity);
                 tagged.push((pid, tag));
             }
             (None, Some(state)) => {
-                known().insert(identity, state);
+                UNTAGGED.lock().insert(identity, state);
             }
             (None, None) => {}
         }
     }
-    if known().len() > 2 * processes.len() {
-        known().retain(|identity, _| processes.binary_search(identity).is_ok());
+    if UNTAGGED.lock().len() > 2 * processes.len() {
+        UNTAGGED.lock().retain(|identity, _| processes.binary_search(identity).is_ok());
     }
     tagged
 }

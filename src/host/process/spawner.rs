@@ -9,7 +9,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, OnceLock, Weak, mpsc};
 use std::{fmt, io, thread};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use rustix::process::{
     Pid, PidfdFlags, Resource, Rlimit, Signal, getrlimit, pidfd_open, pidfd_send_signal, setrlimit,
 };
@@ -159,11 +159,7 @@ impl Spawner {
 
     /// Sets the template for the container of the next process that is spawned with this tag.
     pub(crate) fn set_template(&self, tag: String, template: ContainerTemplate) {
-        self.templates().insert(tag, template);
-    }
-
-    fn templates(&self) -> MutexGuard<'_, BTreeMap<String, ContainerTemplate>> {
-        self.templates.lock()
+        self.templates.lock().insert(tag, template);
     }
 
     /// Starts the program in a container if it has an image, or else in a new process group.
@@ -172,7 +168,7 @@ impl Spawner {
         let tag = program.env.get(TAG_VARIABLE);
         let tag_number = tag.map(|tag| TagNumber::issue(run, tag));
         if let Some(image) = &program.image {
-            let template = tag.and_then(|tag| self.templates().remove(tag));
+            let template = tag.and_then(|tag| self.templates.lock().remove(tag));
             return Box::pin(container::spawn(&program, image, &self.labels, template)).await;
         }
         let program = program.with_temporary_files_in(&self.temp_folder());

@@ -30,7 +30,7 @@ pub fn connect(
     let address = format!("127.0.0.1:{}", addresses.observer);
     match kind {
         BrokerKind::Kafka => {
-            let observer = kafka::KafkaObserver::new(&address, addresses.cluster_size())?;
+            let observer = kafka::KafkaObserver::new(&address, addresses.cluster_size());
             Ok(with_timeouts(observer))
         }
         BrokerKind::Pulsar => {

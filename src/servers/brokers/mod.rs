@@ -64,6 +64,12 @@ pub struct Attestation {
     pub(crate) plausibility: Option<String>,
 }
 
+impl Attestation {
+    pub(crate) fn new(version: &str, grade: EvidenceSource) -> Self {
+        Self { version: version.to_owned(), grade, artifact: None, plausibility: None }
+    }
+}
+
 /// The outcome of an admin action, or of a check that a topic or subscription is absent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AdminOutcome {

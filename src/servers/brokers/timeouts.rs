@@ -1,7 +1,6 @@
 //! Wraps a [`Broker`] so that each call has one overall timeout, however many requests it makes.
 
 use std::collections::BTreeMap;
-use std::future::Future;
 use std::time::Duration;
 
 use async_trait::async_trait;

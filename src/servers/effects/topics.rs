@@ -234,7 +234,7 @@ mod tests {
     async fn a_poll_reads_the_log_again_only_after_a_publish() {
         let cluster = MockCluster::new(1).expect("a mock cluster");
         let bootstrap = cluster.bootstrap_servers();
-        let observer = KafkaObserver::new(&bootstrap, 1).expect("an observer");
+        let observer = KafkaObserver::new(&bootstrap, 1);
         let topology = r#"{"partitions": 1, "destinations": {}}"#;
         let topology: Topology = serde_json::from_str(topology).expect("a topology");
         let names = observer.names("u1", &topology, None);

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use parking_lot::MutexGuard;
-
 use super::broker_session::boot_key;
 use super::{BootTask, Lease, ServerPool};
 use crate::plan::{LeaseKind, ServerKey, Unit};
@@ -17,12 +15,8 @@ pub(super) struct Boots {
 }
 
 impl ServerPool {
-    pub(super) fn boots(&self) -> MutexGuard<'_, Boots> {
-        self.boots.lock()
-    }
-
     pub(super) fn boot_task(&self, lease: &Lease) -> Option<BootTask> {
-        self.boots().tasks.get(lease).cloned()
+        self.boots.lock().tasks.get(lease).cloned()
     }
 
     /// Starts to boot a server, unless the pool has it or it is dedicated.
@@ -37,7 +31,7 @@ impl ServerPool {
 
     fn add_as(&self, lease: &Lease, key: ServerKey) {
         let (_, kind) = lease;
-        let mut boots = self.boots();
+        let mut boots = self.boots.lock();
         if *kind != LeaseKind::Own && !boots.tasks.contains_key(lease) {
             let task = self.launcher.spawn(key, boots.count.to_string());
             boots.tasks.insert(lease.clone(), task);
@@ -47,7 +41,7 @@ impl ServerPool {
 
     /// Saves the logs of a server that no unit uses, and removes it.
     pub(crate) async fn retire(&self, lease: &Lease) {
-        let Some(task) = self.boots().tasks.remove(lease) else { return };
+        let Some(task) = self.boots.lock().tasks.remove(lease) else { return };
         let Ok(server) = task.wait().await else { return };
         for node in &server.nodes {
             self.launcher.logs.save(&node.containers()).await;

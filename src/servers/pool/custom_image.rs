@@ -118,12 +118,8 @@ pub(crate) async fn probe_version(
     let version = find_version(line).ok_or_else(|| {
         error(format!("expected a version on the last line of `{command}`, got `{line}`"))
     })?;
-    Ok(Some(Attestation {
-        version: version.to_owned(),
-        grade: EvidenceSource::Artifact,
-        artifact: Some(format!("output of `{command}`")),
-        plausibility: None,
-    }))
+    let artifact = Some(format!("output of `{command}`"));
+    Ok(Some(Attestation { artifact, ..Attestation::new(version, EvidenceSource::Artifact) }))
 }
 
 fn find_version(line: &str) -> Option<&str> {

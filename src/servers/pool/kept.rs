@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 use super::{BootSetup, Launcher, Server, ServerPool};
 use crate::host::containers::server_logs::ServerLogs;
@@ -24,10 +24,6 @@ impl KeptServers {
         Self { labels, idle: Arc::default() }
     }
 
-    fn idle(&self) -> MutexGuard<'_, Vec<Arc<Server>>> {
-        self.idle.lock()
-    }
-
     /// An empty pool, which takes one of these servers instead of booting its like.
     pub(crate) fn pool(
         &self,
@@ -44,21 +40,23 @@ impl KeptServers {
     /// Keeps those of the pool's servers that hold nothing of the user's project. An existing
     /// cluster is not kept, so that each run cleans up after itself.
     pub(crate) async fn take_back(&self, pool: &ServerPool) {
-        let mut tasks = Vec::from_iter(pool.boots().tasks.values().cloned());
+        let mut tasks = Vec::from_iter(pool.boots.lock().tasks.values().cloned());
         tasks.extend(pool.unseeded_copies());
         for task in tasks {
             let server = task.wait().await.ok();
-            self.idle().extend(server.filter(|server| server.first_node().session().is_none()));
+            self.idle
+                .lock()
+                .extend(server.filter(|server| server.first_node().session().is_none()));
         }
     }
 
     pub(crate) async fn remove_all(&self) {
-        let servers = std::mem::take(&mut *self.idle());
+        let servers = std::mem::take(&mut *self.idle.lock());
         join_all(servers.iter().map(|server| server.remove())).await;
     }
 
     fn take(&self, key: &ServerKey) -> Option<Arc<Server>> {
-        let mut idle = self.idle();
+        let mut idle = self.idle.lock();
         let index = idle.iter().position(|server| server.key == *key)?;
         Some(idle.remove(index))
     }
@@ -68,7 +66,7 @@ impl ServerPool {
     /// Whether this server stays when the run ends.
     pub(crate) fn keeps(&self, server: &Arc<Server>) -> bool {
         let Some(kept) = &self.launcher.kept else { return false };
-        kept.idle().iter().any(|idle| Arc::ptr_eq(idle, server))
+        kept.idle.lock().iter().any(|idle| Arc::ptr_eq(idle, server))
     }
 }
 

@@ -202,7 +202,7 @@ impl ServerPool {
         let mut servers = Vec::new();
         let dedicated = self.dedicated.lock().clone();
         let copies = self.copies.lock().clone();
-        let reusable = self.boots().tasks.clone();
+        let reusable = self.boots.lock().tasks.clone();
         for task in reusable.values().chain(&dedicated).chain(copies.values()) {
             if let Ok(server) = task.wait().await {
                 servers.push(server);

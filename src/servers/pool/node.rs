@@ -100,18 +100,8 @@ impl ObserverClient {
 
 impl Node {
     /// Starts the container and its proxy. `member` is `None` for a single server.
+    /// With a Pulsar `cluster`, the node joins it and has its client.
     pub(crate) async fn start(
-        key: &ServerKey,
-        name: &str,
-        member: Option<ClusterMember>,
-        images: &ImagesByPin,
-        setup: &BootSetup,
-    ) -> Result<Self, EnvError> {
-        Self::start_in(None, key, name, member, images, setup).await
-    }
-
-    /// Like [`Self::start`], and adds the node to a Pulsar cluster, whose client it then has.
-    pub(crate) async fn start_in(
         cluster: Option<&Arc<PulsarCluster>>,
         key: &ServerKey,
         name: &str,
@@ -405,12 +395,9 @@ impl Node {
                 let attested = broker.attest(artifact.as_deref()).await;
                 attested.map_err(|error| EnvError::new("version check", error))
             }
-            ObserverClient::Database(database) => Ok(Attestation {
-                version: database.version().await?,
-                grade: EvidenceSource::Database,
-                artifact: None,
-                plausibility: None,
-            }),
+            ObserverClient::Database(database) => {
+                Ok(Attestation::new(&database.version().await?, EvidenceSource::Database))
+            }
         }
     }
 }

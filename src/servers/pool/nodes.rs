@@ -30,7 +30,7 @@ impl Launcher {
             0 | 1 => vec![None],
             count => ClusterMember::all(name, count).map(Some).collect(),
         };
-        let start = |member| Node::start(key, name, member, images, &self.setup);
+        let start = |member| Node::start(None, key, name, member, images, &self.setup);
         let mut outcome = Ok(());
         for result in join_all(members.into_iter().map(start)).await {
             match result {
@@ -54,9 +54,8 @@ impl Launcher {
         let cluster = Arc::new(cluster);
         for member in ClusterMember::of_pulsar(name, key.nodes) {
             let position = Some(member.clone());
-            nodes.push(
-                Node::start_in(Some(&cluster), key, name, position, images, &self.setup).await?,
-            );
+            nodes
+                .push(Node::start(Some(&cluster), key, name, position, images, &self.setup).await?);
             if PulsarNode::numbered(member.number) == PulsarNode::ZOOKEEPER {
                 self.unless_cancelled(self.initialize_metadata(&nodes[0], &member)).await?;
             }

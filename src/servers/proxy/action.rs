@@ -163,7 +163,9 @@ impl Connection<'_> {
                 return Err(ErrorKind::ConnectionAborted.into());
             }
             ProxyAction::SqlError(error) => {
-                let failing = self.inject_sql_error(frame, error);
+                let parser = self.parser.as_ref();
+                let failing =
+                    parser.and_then(|parser| parser.lock().inject_sql_error(frame, error));
                 return self.fail_statement(injection, frame, failing).await;
             }
             ProxyAction::Deny => {
@@ -273,10 +275,6 @@ impl Connection<'_> {
 
     fn inject_error(&self, request: &Frame, error_name: &str) -> Option<(Effect, ErrorInjection)> {
         self.parser.as_ref()?.lock().inject_error(request, error_name)
-    }
-
-    fn inject_sql_error(&self, request: &Frame, error: SqlError) -> Option<Vec<u8>> {
-        self.parser.as_ref()?.lock().inject_sql_error(request, error)
     }
 
     /// Reports the injection once the response with this id has been sent to the worker.

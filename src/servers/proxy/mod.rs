@@ -32,8 +32,7 @@ use tokio::io::copy_bidirectional_with_sizes;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-pub use self::action::FrameInjection;
-pub(crate) use self::action::ProxyAction;
+pub(crate) use self::action::{FrameInjection, ProxyAction};
 use self::capture::TrafficCapture;
 use self::client_tags::ClientTags;
 use self::forwarding::BUFFER_BYTES;

@@ -29,7 +29,9 @@ pub trait ProxyHooks: Send + Sync {
     /// The unit's process that owns a client socket, if any.
     fn process_of(&self, socket_owner: &SocketOwner) -> Option<Process>;
     /// The frame kinds to intercept and pass to `injection_for`. Other kinds may bypass it.
-    fn wants(&self, server: ServerKind) -> BTreeSet<String>;
+    fn wants(&self, _server: ServerKind) -> BTreeSet<String> {
+        BTreeSet::new()
+    }
     /// Whether to parse the traffic for `saw`, even if no frame kind is intercepted.
     fn watches(&self, _server: ServerKind) -> bool {
         false
@@ -46,16 +48,13 @@ pub trait ProxyHooks: Send + Sync {
     /// Reports that a process has asked a broker for this topic or group.
     fn asked_for(&self, _process: &Process, _resource: Resource) {}
     /// Returns the fault to inject at an intercepted frame, if any.
-    fn injection_for(
-        &self,
-        server: ServerKind,
-        process: &Process,
-        frame: &Frame,
-    ) -> Option<FrameInjection>;
+    fn injection_for(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<FrameInjection> {
+        None
+    }
     /// Runs while the proxy holds a frame. Returning releases the frame.
     async fn hold(&self, _injection: &FrameInjection, _process: &Process, _frame: &Frame) {}
     /// Reports that a fault was injected, and how many copies of the frame were forwarded.
-    fn injected(&self, injection: FrameInjection, process: &Process, frame: &Frame, copies: u32);
+    fn injected(&self, _: FrameInjection, _: &Process, _: &Frame, _copies: u32) {}
 }
 
 /// Like [`ProxyHooks::injection_for`], with the meaning of the frame, which that public trait cannot take.
@@ -78,16 +77,6 @@ impl ProxyHooks for NoFaults {
     fn process_of(&self, _: &SocketOwner) -> Option<Process> {
         None
     }
-
-    fn wants(&self, _: ServerKind) -> BTreeSet<String> {
-        BTreeSet::new()
-    }
-
-    fn injection_for(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<FrameInjection> {
-        None
-    }
-
-    fn injected(&self, _: FrameInjection, _: &Process, _: &Frame, _: u32) {}
 }
 
 /// The simulated state of the network between a process and a server.

@@ -9,7 +9,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 pub(crate) use self::fields::json_fields;
 use self::fields::{Fields, id_field, unique_ids};
@@ -57,7 +57,7 @@ pub(super) fn identify_message(
     let named = message_event_id(header, key, value);
     let Some(generated) = generated else { return named };
     let ordinal = named.as_deref().and_then(ordinal_of);
-    generated.lock().event_of_message(ordinal, key, value).map(event_id).or(named)
+    generated.0.lock().event_of_message(ordinal, key, value).map(event_id).or(named)
 }
 
 fn claim(owners: &mut BTreeMap<String, Option<u32>>, id: String, ordinal: u32) {
@@ -67,18 +67,14 @@ fn claim(owners: &mut BTreeMap<String, Option<u32>>, id: String, ordinal: u32) {
 }
 
 impl GeneratedIds {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock()
-    }
-
     /// Marks the ids in these bytes as no event's, because a request or the set-up supplies them.
     pub(crate) fn exclude(&self, bytes: &[u8]) {
-        self.lock().unique.extend(unique_ids(bytes).into_iter().map(|id| (id, None)));
+        self.0.lock().unique.extend(unique_ids(bytes).into_iter().map(|id| (id, None)));
     }
 
     /// `path` still has its placeholders.
     pub(crate) fn begin_request(&self, ordinal: u32, path: &str) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         state.resource = fields::resource_of(path);
         state.in_flight = Some(ordinal);
         state.unpublished.insert(ordinal);
@@ -86,7 +82,7 @@ impl GeneratedIds {
 
     /// Ends a request with a 2xx response.
     pub(crate) fn note_response(&self, location: &str, body: &[u8]) {
-        let state = &mut *self.lock();
+        let state = &mut *self.0.lock();
         let Some(ordinal) = state.in_flight.take() else { return };
         for id in [location.as_bytes(), body].into_iter().flat_map(unique_ids) {
             state.returned.insert(id.clone());
@@ -101,19 +97,19 @@ impl GeneratedIds {
 
     /// Ends a request with an error, or without a response.
     pub(crate) fn note_failure(&self) {
-        let state = &mut *self.lock();
+        let state = &mut *self.0.lock();
         let ordinal = state.in_flight.take().filter(|ordinal| state.unpublished.remove(ordinal));
         state.failed_unpublished.extend(ordinal);
     }
 
     pub(crate) fn in_flight(&self) -> Option<u32> {
-        self.lock().in_flight
+        self.0.lock().in_flight
     }
 
     /// Assigns a write of the API, and its ids, to the request in flight. Returns false if it is
     /// background work for an earlier request.
     pub(crate) fn note_write(&self, bytes: &[u8]) -> bool {
-        let state = &mut *self.lock();
+        let state = &mut *self.0.lock();
         let Some(ordinal) = state.in_flight else { return false };
         let ids = unique_ids(bytes);
         let is_earlier = |id: &String| {
@@ -128,7 +124,7 @@ impl GeneratedIds {
 
     /// The events whose unique ids these bytes contain.
     pub(crate) fn events_in(&self, bytes: &[u8]) -> Vec<String> {
-        let state = self.lock();
+        let state = self.0.lock();
         let owner = |id: &String| *state.unique.get(id).or(state.published.get(id))?;
         let owners = BTreeSet::from_iter(unique_ids(bytes).iter().filter_map(owner));
         owners.into_iter().map(event_id).collect()
@@ -136,7 +132,7 @@ impl GeneratedIds {
 
     /// `table` is `None` for a message.
     pub(crate) fn event_of_row(&self, table: Option<&str>, values: &Fields) -> Option<String> {
-        let state = self.lock();
+        let state = self.0.lock();
         let owners = values.values().flat_map(|value| state.owners_in(value.as_bytes()));
         let is_resource = table.is_none_or(|name| fields::resource_of(name) == state.resource);
         let by_name = || {

@@ -13,9 +13,11 @@ pub(crate) const SEND_RECEIPT: u64 = 7;
 pub(crate) const SEND_ERROR: u64 = 8;
 pub(crate) const MESSAGE: u64 = 9;
 pub(crate) const ACK: u64 = 10;
+pub(crate) const FLOW: u64 = 11;
 pub(crate) const ERROR: u64 = 14;
 pub(crate) const CLOSE_PRODUCER: u64 = 15;
 pub(crate) const CLOSE_CONSUMER: u64 = 16;
+pub(crate) const PRODUCER_SUCCESS: u64 = 17;
 pub(crate) const PING: u64 = 18;
 pub(crate) const PONG: u64 = 19;
 pub(crate) const REDELIVER: u64 = 20;
@@ -25,6 +27,7 @@ pub(crate) const LOOKUP: u64 = 23;
 pub(crate) const LOOKUP_RESPONSE: u64 = 24;
 pub(crate) const TOPICS_OF_NAMESPACE: u64 = 32;
 pub(crate) const ACK_RESPONSE: u64 = 38;
+pub(crate) const TOPIC_MIGRATED: u64 = 68;
 
 /// A broker sends the request id -1 in a command that belongs to no numbered request.
 pub(crate) const NO_REQUEST_ID: u64 = u64::MAX;
@@ -53,13 +56,13 @@ pub(super) const COMMANDS: &[(u64, &str, u64, Traffic)] = &[
     (SEND_ERROR, "SendError", 2, Work),
     (MESSAGE, "Message", 0, Background),
     (ACK, "Ack", 8, Work),
-    (11, "Flow", 0, Background),
+    (FLOW, "Flow", 0, Background),
     (12, "Unsubscribe", 2, Work),
     (SUCCESS, "Success", 1, Background),
     (ERROR, "Error", 1, Work),
     (CLOSE_PRODUCER, "CloseProducer", 2, Background),
     (CLOSE_CONSUMER, "CloseConsumer", 2, Background),
-    (17, "ProducerSuccess", 1, Background),
+    (PRODUCER_SUCCESS, "ProducerSuccess", 1, Background),
     (PING, "Ping", 0, Background),
     (PONG, "Pong", 0, Background),
     (REDELIVER, "RedeliverUnacknowledgedMessages", 0, Work),
@@ -101,7 +104,7 @@ pub(super) const COMMANDS: &[(u64, &str, u64, Traffic)] = &[
     (65, "WatchTopicListSuccess", 1, Background),
     (66, "WatchTopicUpdate", 0, Background),
     (67, "WatchTopicListClose", 1, Background),
-    (68, "TopicMigrated", 0, Background),
+    (TOPIC_MIGRATED, "TopicMigrated", 0, Background),
     // Since Pulsar 5. Watches have a session id, which does not pair a request with one response.
     (70, "ScalableTopicLookup", 0, Background),
     (71, "ScalableTopicUpdate", 0, Background),

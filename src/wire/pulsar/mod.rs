@@ -2,7 +2,7 @@
 //! It relies only on fields that every client version sends. Their numbers are in PulsarApi.proto.
 
 pub(crate) mod batch;
-mod command;
+pub(crate) mod command;
 mod exchanges;
 mod failure;
 mod field;
@@ -16,9 +16,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use self::batch::{decode_key, split_batch};
-pub(crate) use self::command::SUCCESS;
 use self::command::{
-    ACK, ACK_RESPONSE, MESSAGE, REDELIVER, SEND, SEND_ERROR, SEND_RECEIPT, SUBSCRIBE,
+    ACK, ACK_RESPONSE, MESSAGE, REDELIVER, SEND, SEND_ERROR, SEND_RECEIPT, SUBSCRIBE, SUCCESS,
     TOPIC_METADATA,
 };
 pub(super) use self::command::{frame_kinds, is_background};

@@ -8,16 +8,10 @@ use super::cluster_file::Cluster;
 use super::gateway::{Route, Traffic};
 use super::transport::{self, Address, Stream};
 use crate::wire::protobuf::{self, Value};
+use crate::wire::pulsar::command::{
+    CLOSE_CONSUMER, CLOSE_PRODUCER, CONNECT, CONNECTED, ERROR, LOOKUP_RESPONSE, TOPIC_MIGRATED,
+};
 use crate::wire::pulsar::encode_command;
-
-// Command types. Each is also the number of its field in `BaseCommand`.
-const CONNECT: u64 = 2;
-const CONNECTED: u64 = 3;
-const ERROR: u64 = 14;
-const CLOSE_PRODUCER: u64 = 15;
-const CLOSE_CONSUMER: u64 = 16;
-const LOOKUP_RESPONSE: u64 = 24;
-const TOPIC_MIGRATED: u64 = 68;
 
 // Fields of `CommandConnect`.
 const CLIENT_VERSION: u64 = 1;

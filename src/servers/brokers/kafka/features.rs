@@ -132,7 +132,7 @@ mod tests {
     #[tokio::test]
     async fn levels_are_requested_in_a_version_that_kafka_3_7_accepts() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let observer = KafkaObserver::new(&listener.local_addr().unwrap().to_string(), 1).unwrap();
+        let observer = KafkaObserver::new(&listener.local_addr().unwrap().to_string(), 1);
         let broker = async {
             let (mut stream, _) = listener.accept().await.unwrap();
             let mut header = [0_u8; 8];

@@ -74,8 +74,8 @@ type TailCounts = HashMap<(String, String), (OffsetRanges, u64)>;
 
 impl KafkaObserver {
     /// `bootstrap` is the `host:port` of the observer listener of one of the cluster's brokers.
-    pub(crate) fn new(bootstrap: &str, broker_count: usize) -> Result<Self, BrokerError> {
-        Ok(Self::with_group(bootstrap, broker_count, OBSERVER_GROUP.to_owned()))
+    pub(crate) fn new(bootstrap: &str, broker_count: usize) -> Self {
+        Self::with_group(bootstrap, broker_count, OBSERVER_GROUP.to_owned())
     }
 
     fn with_group(bootstrap: &str, broker_count: usize, reader_group: String) -> Self {

@@ -132,7 +132,7 @@ mod tests {
         // Each query is two requests, one for each watermark.
         let errors = [unknown, unknown, not_leader, not_leader];
         cluster.request_errors(RDKafkaApiKey::ListOffsets, &errors);
-        let observer = KafkaObserver::new(&cluster.bootstrap_servers(), 1).expect("an observer");
+        let observer = KafkaObserver::new(&cluster.bootstrap_servers(), 1);
 
         observer.wait_until_served("orders").await.expect("both errors are retried");
 
@@ -150,7 +150,7 @@ mod tests {
             client::base_config(&bootstrap).create().expect("a producer");
         let record = FutureRecord::<(), str>::to("orders").partition(1).payload("order");
         producer.send(record, REQUEST_TIMEOUT).await.expect("published");
-        let observer = KafkaObserver::new(&bootstrap, 1).expect("an observer");
+        let observer = KafkaObserver::new(&bootstrap, 1);
 
         let watermarks = observer.watermarks("orders").await.expect("read");
         assert_eq!(watermarks, Some([(0, (0, 0)), (1, (0, 1))].into()));

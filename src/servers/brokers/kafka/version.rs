@@ -29,12 +29,8 @@ pub(super) fn from_jars(output: &str) -> Result<Attestation, BrokerError> {
     if let Some(client) = clients.iter().find(|jar| jar.version != server.version) {
         return failed(format!("version mismatch between {} and {}", client.name, server.name));
     }
-    Ok(Attestation {
-        version: server.version.to_owned(),
-        grade: EvidenceSource::Artifact,
-        artifact: Some(format!("{} sha256:{}", server.name, server.sha256)),
-        plausibility: None,
-    })
+    let artifact = Some(format!("{} sha256:{}", server.name, server.sha256));
+    Ok(Attestation { artifact, ..Attestation::new(server.version, EvidenceSource::Artifact) })
 }
 
 struct Jar<'a> {

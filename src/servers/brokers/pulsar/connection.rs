@@ -1,4 +1,5 @@
 //! A connection of the runner to a broker, over the binary protocol.
+//! Field numbers are those of PulsarApi.proto.
 
 use std::io::{Error, Result};
 use std::net::Ipv4Addr;
@@ -10,15 +11,8 @@ use tokio::net::TcpStream;
 use crate::wire::FRAME_MAX;
 use crate::wire::protobuf::Value::{self, Bytes, Number};
 use crate::wire::protobuf::bytes_fields;
+use crate::wire::pulsar::command::{CLOSE_CONSUMER, CONNECT, CONNECTED, ERROR, PING, PONG};
 use crate::wire::pulsar::{encode_command, parse_command};
-
-// Command types and field numbers are those of PulsarApi.proto.
-const CONNECT: u64 = 2;
-const CONNECTED: u64 = 3;
-const ERROR: u64 = 14;
-pub(super) const CLOSE_CONSUMER: u64 = 16;
-const PING: u64 = 18;
-const PONG: u64 = 19;
 
 pub(super) struct Connection {
     stream: BufReader<TcpStream>,

@@ -1,4 +1,5 @@
 //! Appends copies of a service's messages to their topic, which must have no partitions.
+//! Field numbers are those of PulsarApi.proto.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -8,19 +9,15 @@ use crate::host::wait;
 use crate::servers::brokers::{BrokerError, StoredMessage};
 use crate::wire::protobuf::Value::{self, Bytes, Number};
 use crate::wire::protobuf::encode_fields;
-use crate::wire::pulsar::{SUCCESS, encode_command};
+use crate::wire::pulsar::command::{
+    CLOSE_PRODUCER, PRODUCER, PRODUCER_SUCCESS, SEND, SEND_RECEIPT, SUCCESS,
+};
+use crate::wire::pulsar::encode_command;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 const PRODUCER_NAME: Value<'static> = Bytes(b"ackproof.copy");
 /// The id of the only producer, and of the only pending request.
 const ID: Value<'static> = Number(1);
-
-// Command types and field numbers are those of PulsarApi.proto.
-const PRODUCER: u64 = 5;
-const SEND: u64 = 6;
-const SEND_RECEIPT: u64 = 7;
-const CLOSE_PRODUCER: u64 = 15;
-const PRODUCER_SUCCESS: u64 = 17;
 
 pub(crate) async fn publish(
     port: u16,

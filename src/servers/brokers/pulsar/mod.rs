@@ -68,7 +68,7 @@ impl PulsarObserver {
     }
 
     fn topic<'a>(&'a self, name: &'a str) -> Topic<'a> {
-        Topic::new(&self.admin, name)
+        Topic { admin: &self.admin, name }
     }
 
     /// A standalone broker creates the coordinator's topic last, after it reports itself healthy.
@@ -200,14 +200,8 @@ impl Broker for PulsarObserver {
     async fn attest(&self, _artifact: Option<&str>) -> Result<Attestation, BrokerError> {
         let response = self.request_version().await?;
         let version = parse_version(&response)
-            .ok_or_else(|| broker_error("read the version", &response.summary()))?
-            .to_owned();
-        Ok(Attestation {
-            version,
-            grade: EvidenceSource::Broker,
-            artifact: None,
-            plausibility: None,
-        })
+            .ok_or_else(|| broker_error("read the version", &response.summary()))?;
+        Ok(Attestation::new(version, EvidenceSource::Broker))
     }
 
     async fn provision(&self, names: &UnitNames, topology: &Topology) -> Result<(), BrokerError> {

@@ -1,17 +1,21 @@
 //! Reads a partition in bulk over the binary protocol. The subscription is not durable, so the
 //! broker stores no cursor for it and removes it when the connection closes.
+//! Field numbers are those of PulsarApi.proto.
 
 use std::io::{Error, Result};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use super::admin::AdminClient;
-use super::connection::{CLOSE_CONSUMER, Connection, malformed, text};
+use super::connection::{Connection, malformed, text};
 use super::entry::{EntryMetadata, FIELD_BATCH_SIZE};
 use crate::evidence::cursor::EntryId;
 use crate::wire::protobuf::Value::{self, Bytes, Number};
 use crate::wire::protobuf::{self, bytes_fields, decode_fields, varint_field};
-use crate::wire::pulsar::{PayloadCompression, SUCCESS, parse_command, split_metadata};
+use crate::wire::pulsar::command::{
+    CLOSE_CONSUMER, FLOW, LOOKUP, LOOKUP_RESPONSE, MESSAGE, SUBSCRIBE, SUCCESS,
+};
+use crate::wire::pulsar::{PayloadCompression, parse_command, split_metadata};
 
 /// Starts the name of each reader's subscription. A destination's name cannot contain a dot.
 pub(super) const SUBSCRIPTION_PREFIX: &str = "ackproof.reader.";
@@ -22,13 +26,6 @@ const PERMITS: u64 = 10_000;
 const MAX_REDIRECTS: usize = 10;
 /// The id of the only consumer, and of the only pending request.
 const ID: Value<'static> = Number(1);
-
-// Command types and field numbers are those of PulsarApi.proto.
-const SUBSCRIBE: u64 = 4;
-const MESSAGE: u64 = 9;
-const FLOW: u64 = 11;
-const LOOKUP: u64 = 23;
-const LOOKUP_RESPONSE: u64 = 24;
 
 /// An entry's metadata and body. Only the body of a chunk can still be compressed.
 pub(super) type EntryContent = (EntryMetadata, Vec<u8>);

@@ -22,11 +22,7 @@ pub(super) struct Topic<'a> {
     pub name: &'a str,
 }
 
-impl<'a> Topic<'a> {
-    pub(crate) fn new(admin: &'a AdminClient, name: &'a str) -> Self {
-        Self { admin, name }
-    }
-
+impl Topic<'_> {
     /// The segments of `persistent/public/u-1/orders/…`.
     pub(crate) fn path<'b>(&'b self, suffix: &[&'b str]) -> Vec<&'b str> {
         topic_path(self.name, suffix)
@@ -214,7 +210,7 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
             let admin = AdminClient::new(&base).unwrap();
-            let topic = Topic::new(&admin, "public/u-1/orders");
+            let topic = Topic { admin: &admin, name: "public/u-1/orders" };
             let deadline = Instant::now() + Duration::from_secs(2);
             let result = topic.fetch_entry(topic.name, (3, 0), deadline).await;
             result.map(|(_, body)| body)
@@ -256,7 +252,7 @@ mod tests {
                     stream.write_all(response).unwrap();
                 }
             });
-            let topic = Topic::new(&admin, "public/default/t");
+            let topic = Topic { admin: &admin, name: "public/default/t" };
             let deadline = Instant::now() + RETRY_TIMEOUT;
             let (metadata, body) = topic.fetch_entry(topic.name, (3, 8), deadline).await.unwrap();
             let messages =

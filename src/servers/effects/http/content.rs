@@ -10,7 +10,6 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use hyper::Request;
-use hyper::header::HeaderValue;
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 
@@ -22,6 +21,7 @@ use crate::evidence::secrets::{is_generated, keep_distinct};
 use crate::servers::effects::formats::{MAX_VALUES, parse_json};
 use crate::servers::effects::rows::{from_fields, is_near_time, spend_leaves};
 use crate::suite::definition::endpoint::HEADER_PREFIX;
+use crate::wire::primitives::lossy_string;
 
 /// Parameters and JSON fields are paths inside these.
 pub(super) const COLUMNS: [&str; 5] = ["method", "path", "query", "body", EVENT_COLUMN];
@@ -169,17 +169,13 @@ fn normalize(text: &str, endpoint: &Endpoint, events: &mut BTreeSet<String>) -> 
 fn add_header_events(request: &Request<Bytes>, endpoint: &Endpoint, rows: &mut [Row]) {
     let mut events = BTreeSet::new();
     for value in request.headers().values() {
-        normalize(&header_text(value), endpoint, &mut events);
+        normalize(&lossy_string(value.as_bytes()), endpoint, &mut events);
     }
     let Some(event) = events.first() else { return };
     for row in rows {
         row.values.insert(EVENT_COLUMN.to_owned(), event.clone());
         row.events.clone_from(&events);
     }
-}
-
-fn header_text(value: &HeaderValue) -> String {
-    String::from_utf8_lossy(value.as_bytes()).into_owned()
 }
 
 /// An empty key is no key.
@@ -190,7 +186,7 @@ fn find_key(
     location: &str,
 ) -> Option<String> {
     let key = match location.strip_prefix(HEADER_PREFIX) {
-        Some(name) => request.headers().get(name).map(header_text),
+        Some(name) => request.headers().get(name).map(|value| lossy_string(value.as_bytes())),
         None => find_field(body, location)
             .or_else(|| find_field(&Value::Object(query.fields()), location)),
     };

@@ -1,6 +1,5 @@
 //! Tests the proxy of a store against an echo server.
 
-use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy};
@@ -8,9 +7,8 @@ use tokio::net::TcpListener;
 
 use super::*;
 use crate::evidence::event::Process;
-use crate::names::ServerKind;
 use crate::servers::proxy::{ConnectionScope, FrameInjection, NetworkCondition, ProxyAction};
-use crate::wire::{Direction, Dissector, EventIndex, Frame, FrameLength, ParsedFrame};
+use crate::wire::{Direction, Dissector, EventIndex, FrameLength, ParsedFrame};
 
 /// Each byte is a frame, and each connection has open work.
 struct Echo;
@@ -43,16 +41,6 @@ impl ProxyHooks for Echo {
     fn process_of(&self, owner: &SocketOwner) -> Option<Process> {
         Some(Process { worker: owner.tag.clone()?, incarnation: 1 })
     }
-
-    fn wants(&self, _: ServerKind) -> BTreeSet<String> {
-        BTreeSet::new()
-    }
-
-    fn injection_for(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<FrameInjection> {
-        None
-    }
-
-    fn injected(&self, _: FrameInjection, _: &Process, _: &Frame, _: u32) {}
 }
 
 async fn socket_pair() -> (TcpStream, TcpStream) {

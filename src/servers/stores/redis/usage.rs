@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 use super::command::{Class, Command};
 use super::keys::Key;
@@ -23,14 +23,7 @@ pub(super) struct Login {
     pub password: Option<String>,
 }
 
-#[derive(Clone, Default)]
-pub(super) struct SharedUsage(Arc<Mutex<Usage>>);
-
-impl SharedUsage {
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Usage> {
-        self.0.lock()
-    }
-}
+pub(super) type SharedUsage = Arc<Mutex<Usage>>;
 
 #[derive(Default)]
 pub(super) struct Usage {

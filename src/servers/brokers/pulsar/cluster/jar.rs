@@ -18,12 +18,8 @@ pub(crate) fn attest(listing: &str) -> Result<Attestation, BrokerError> {
     let (_, version) = name.and_then(|name| name.rsplit_once(ARTIFACT)).ok_or_else(|| {
         broker_error("read the version", &format!("expected one jar of the broker, found `{path}`"))
     })?;
-    Ok(Attestation {
-        version: version.to_owned(),
-        grade: EvidenceSource::Artifact,
-        artifact: Some(path.to_owned()),
-        plausibility: None,
-    })
+    let artifact = Some(path.to_owned());
+    Ok(Attestation { artifact, ..Attestation::new(version, EvidenceSource::Artifact) })
 }
 
 #[cfg(test)]
