@@ -73,61 +73,23 @@ pub(crate) struct EventAccount {
     pub(crate) fate: EventFate,
 }
 
-/// Two dispositions that an event may have at the same time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct DispositionOverlap {
-    /// The pair, in the order in which [`Disposition`] declares them.
-    pub of: (Disposition, Disposition),
-    pub when: OverlapCondition,
-    pub reason: &'static str,
+/// Whether an event may have both dispositions, given in the order in which [`Disposition`]
+/// declares them. Any other pair fails the `conserved` check.
+fn may_overlap(pair: (Disposition, Disposition), scope: &Scope) -> bool {
+    use Disposition::{Backlog, DeadLettered, Effect, Quarantined, Rejected, Superseded};
+    let may_end_unacknowledged = !scope.drained;
+    match pair {
+        // The first effect remains, and a copy with a different fingerprint is quarantined.
+        (Effect, Quarantined) => true,
+        // The message has been dealt with, and its ACK is outstanding.
+        (Effect | Superseded | Rejected | Quarantined | DeadLettered, Backlog) => {
+            may_end_unacknowledged
+        }
+        // The redriven message has its effect, and its ACK in the DLQ is outstanding.
+        (Effect, DeadLettered) => may_end_unacknowledged,
+        _ => false,
+    }
 }
-
-/// The scenarios in which two dispositions may overlap.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum OverlapCondition {
-    Always,
-    /// Only scenarios that may end with unacknowledged messages.
-    NotDrained,
-}
-
-/// Any other pair of dispositions fails the `conserved` check.
-pub(crate) const LEGAL_OVERLAPS: [DispositionOverlap; 7] = [
-    DispositionOverlap {
-        of: (Disposition::Effect, Disposition::Backlog),
-        when: OverlapCondition::NotDrained,
-        reason: "the effect is committed and its ACK is outstanding",
-    },
-    DispositionOverlap {
-        of: (Disposition::DeadLettered, Disposition::Backlog),
-        when: OverlapCondition::NotDrained,
-        reason: "the dead letter is published and the source message's ACK is outstanding",
-    },
-    DispositionOverlap {
-        of: (Disposition::Effect, Disposition::DeadLettered),
-        when: OverlapCondition::NotDrained,
-        reason: "the redriven message has its effect and its ACK in the DLQ is outstanding",
-    },
-    DispositionOverlap {
-        of: (Disposition::Rejected, Disposition::Backlog),
-        when: OverlapCondition::NotDrained,
-        reason: "the rejection is committed and its ACK is outstanding",
-    },
-    DispositionOverlap {
-        of: (Disposition::Superseded, Disposition::Backlog),
-        when: OverlapCondition::NotDrained,
-        reason: "a newer event superseded it and its ACK is outstanding",
-    },
-    DispositionOverlap {
-        of: (Disposition::Quarantined, Disposition::Backlog),
-        when: OverlapCondition::NotDrained,
-        reason: "a conflicting copy is quarantined and not acknowledged",
-    },
-    DispositionOverlap {
-        of: (Disposition::Effect, Disposition::Quarantined),
-        when: OverlapCondition::Always,
-        reason: "the first effect remains and a copy with a different fingerprint is quarantined",
-    },
-];
 
 impl EventAccount {
     /// Whether the event was published but not applied, rejected, superseded or compacted away.
@@ -147,16 +109,11 @@ impl EventAccount {
         self.dispositions.contains(&Disposition::DeadLettered)
     }
 
-    /// The first pair of dispositions that [`LEGAL_OVERLAPS`] does not allow.
+    /// The first pair of dispositions that [`may_overlap`] does not allow.
     pub(crate) fn illegal_overlap(&self, scope: &Scope) -> Option<(Disposition, Disposition)> {
-        let is_legal = |pair: (Disposition, Disposition)| {
-            LEGAL_OVERLAPS.iter().any(|overlap| {
-                overlap.of == pair && (overlap.when == OverlapCondition::Always || !scope.drained)
-            })
-        };
         for &first in &self.dispositions {
             for &second in &self.dispositions {
-                if first < second && !is_legal((first, second)) {
+                if first < second && !may_overlap((first, second), scope) {
                     return Some((first, second));
                 }
             }
