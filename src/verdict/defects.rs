@@ -3,7 +3,6 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
-use std::fmt;
 
 use super::diagnosis::changed_tables;
 use super::notices::Notice;
@@ -24,36 +23,29 @@ const STATE_CHECK: &str = "state";
 pub(super) type Defects = BTreeSet<Defect>;
 
 /// A place is the label of a table, with the column if only a value differs.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(super) enum Defect {
     /// A stall, a crash loop or endless redelivery.
+    #[error("stuck events")]
     Stuck,
+    #[error("lost effects in {0}")]
     Lost(String),
+    #[error("extra effects in {0}")]
     Extra(String),
     /// A value differs after the usual number of writes.
+    #[error("wrong values in {0}")]
     WrongValue(String),
+    #[error("a race in {0}")]
     Race(String),
     /// This `expect` query returns rows.
+    #[error("rows from `{0}`")]
     Query(String),
     /// Any other failed check, or a risk that fails the trial.
+    #[error("a failure of `{0}`")]
     Check(String),
     /// A risk that does not fail the trial.
+    #[error("the risk `{}`", .0.name())]
     Risk(Risk),
-}
-
-impl fmt::Display for Defect {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Stuck => f.write_str("stuck events"),
-            Self::Lost(place) => write!(f, "lost effects in {place}"),
-            Self::Extra(place) => write!(f, "extra effects in {place}"),
-            Self::WrongValue(place) => write!(f, "wrong values in {place}"),
-            Self::Race(place) => write!(f, "a race in {place}"),
-            Self::Query(query) => write!(f, "rows from `{query}`"),
-            Self::Check(check) => write!(f, "a failure of `{check}`"),
-            Self::Risk(risk) => write!(f, "the risk `{}`", risk.name()),
-        }
-    }
 }
 
 /// The risk that a finding shows without failing its cell.

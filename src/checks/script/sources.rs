@@ -1,18 +1,19 @@
 //! The upstream text that forbids each symptom. One without such a text is ackproof's expectation.
 
-use std::fmt;
-
 use super::Setup;
 use super::symptom::{Symptom, SymptomKind as Kind};
 use crate::checks::spec::script::Action;
 use crate::names::BrokerKind;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(super) enum Source {
     /// A setting, a class or a method, whose documentation makes the promise.
+    #[error("Kafka's documentation of `{0}`")]
     Kafka(&'static str),
     /// The same in the API of Pulsar's Go client.
+    #[error("Pulsar's Go documentation of `{0}`")]
     Pulsar(&'static str),
+    #[error("ackproof's expectation")]
     Expectation,
 }
 
@@ -23,16 +24,6 @@ impl Source {
             BrokerKind::Pulsar => pulsar_text(symptom).map(Self::Pulsar),
         };
         upstream.unwrap_or(Self::Expectation)
-    }
-}
-
-impl fmt::Display for Source {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Kafka(name) => write!(f, "Kafka's documentation of `{name}`"),
-            Self::Pulsar(name) => write!(f, "Pulsar's Go documentation of `{name}`"),
-            Self::Expectation => f.write_str("ackproof's expectation"),
-        }
     }
 }
 

@@ -2,7 +2,6 @@
 //! are compared as times, and the reason why each of the others is left out.
 
 use std::collections::BTreeSet;
-use std::fmt;
 
 use super::diff::{self, Difference};
 use super::incomparable::Incomparable;
@@ -128,31 +127,24 @@ fn snapshots(versions: &[Table; 3], periods: Periods) -> Option<[Snapshot<'_>; 3
 }
 
 /// The likeliest to hide a bug come first. Of several for one column, the first counts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(crate) enum IgnoreReason {
+    #[error("different in two serial runs, by order or by chance")]
     Unstable,
+    #[error("different in a burst, by batching or by order")]
     Batching,
+    #[error("different in a burst, and assumed to record conflicts")]
     Conflicts,
+    #[error("in `--ignore`")]
     Requested,
+    #[error("named like an offset or a count of errors")]
     OtherMessages,
+    #[error("delivery metadata, which a retry may change")]
     Delivery,
+    #[error("times that are unset or irregular without faults")]
     Time,
+    #[error("new values in every run")]
     Generated,
-}
-
-impl fmt::Display for IgnoreReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Unstable => "different in two serial runs, by order or by chance",
-            Self::Batching => "different in a burst, by batching or by order",
-            Self::Conflicts => "different in a burst, and assumed to record conflicts",
-            Self::Requested => "in `--ignore`",
-            Self::OtherMessages => "named like an offset or a count of errors",
-            Self::Delivery => "delivery metadata, which a retry may change",
-            Self::Time => "times that are unset or irregular without faults",
-            Self::Generated => "new values in every run",
-        })
-    }
 }
 
 impl StateSpec {

@@ -2,7 +2,6 @@
 //! they prevent a pass, and name the setting that accepts them.
 
 use std::collections::BTreeSet;
-use std::fmt;
 
 use super::StateSpec;
 use super::risks::policy::AllowEntry;
@@ -10,17 +9,51 @@ use super::rules::Case;
 use crate::names::setting_names::SettingNames;
 
 /// Each has its table, column or risk, as a setting takes it.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(crate) enum Question {
+    #[error(
+        "{0} grows once for each batch, which is right for a version but not for a \
+         count of events"
+    )]
     BatchVersion(String),
+    #[error(
+        "{0} changes after a fault or a conflict, which is right only if it records \
+         attempts"
+    )]
     AttemptColumn(String),
+    #[error(
+        "{0} gets further rows after a fault or a conflict, which is right only for a \
+         log of attempts"
+    )]
     AttemptLog(String),
+    #[error(
+        "{0} lacks one of an event's identical messages, which is right only if they \
+         are copies"
+    )]
     FewerCopies(String),
+    #[error(
+        "{0} has the value of one request under the generated id of another, which is \
+         right only if it depends on their order"
+    )]
     SwappedColumn(String),
+    #[error("{0} grows with a copy of a message, which is right only if it is an offset")]
     OffsetColumn(String),
+    #[error(
+        "{0} has a heartbeat and ends with other rows, which is right only if it \
+         records instances or locks"
+    )]
     CheckInTable(String),
+    #[error(
+        "{0} has a row for each event that lacks its effects, which is right only for \
+         a DLQ table"
+    )]
     DeadLetterTable(String),
+    #[error(
+        "{table} lacks writes in a run that may have ended too soon, which is right only \
+         if they are delayed"
+    )]
     LateWrites { table: String, settle_s: u64 },
+    #[error("{observation}")]
     Risk { entry: AllowEntry, observation: String },
 }
 
@@ -53,58 +86,6 @@ impl Question {
     /// The `settle_s` that answers it.
     pub(crate) fn settle_s(&self) -> Option<u64> {
         if let Self::LateWrites { settle_s, .. } = self { Some(*settle_s) } else { None }
-    }
-}
-
-impl fmt::Display for Question {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::BatchVersion(column) => write!(
-                f,
-                "{column} grows once for each batch, which is right for a version but not for a \
-                 count of events"
-            ),
-            Self::AttemptColumn(column) => write!(
-                f,
-                "{column} changes after a fault or a conflict, which is right only if it records \
-                 attempts"
-            ),
-            Self::FewerCopies(topic) => write!(
-                f,
-                "{topic} lacks one of an event's identical messages, which is right only if they \
-                 are copies"
-            ),
-            Self::SwappedColumn(column) => write!(
-                f,
-                "{column} has the value of one request under the generated id of another, which is \
-                 right only if it depends on their order"
-            ),
-            Self::OffsetColumn(column) => write!(
-                f,
-                "{column} grows with a copy of a message, which is right only if it is an offset"
-            ),
-            Self::CheckInTable(table) => write!(
-                f,
-                "{table} has a heartbeat and ends with other rows, which is right only if it \
-                 records instances or locks"
-            ),
-            Self::DeadLetterTable(table) => write!(
-                f,
-                "{table} has a row for each event that lacks its effects, which is right only for \
-                 a DLQ table"
-            ),
-            Self::LateWrites { table, .. } => write!(
-                f,
-                "{table} lacks writes in a run that may have ended too soon, which is right only \
-                 if they are delayed"
-            ),
-            Self::AttemptLog(table) => write!(
-                f,
-                "{table} gets further rows after a fault or a conflict, which is right only for a \
-                 log of attempts"
-            ),
-            Self::Risk { observation, .. } => f.write_str(observation),
-        }
     }
 }
 

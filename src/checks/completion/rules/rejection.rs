@@ -1,7 +1,6 @@
 //! Recognises a fault-free run in which the service does not work: it rejects the message, keeps
 //! crashing or cannot publish. Other runs would match such a reference, and pass.
 
-use std::fmt;
 use std::time::Duration;
 
 use super::stall::proof_time;
@@ -75,27 +74,59 @@ pub(crate) struct Evidence {
     pub(crate) is_in_redelivery_loop: bool,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Problem {
+    #[error(
+        "without faults, the service cannot publish, because {} does not exist; name it \
+         with `try --output` or `--dlq`, or create it in the project",
+        .topic.as_ref().map_or(String::from("its topic"), |name| format!("topic {name}"))
+    )]
     CannotPublish { topic: Option<String> },
+    #[error("without faults, the service crashed {crashes} times")]
     KeepsCrashing { crashes: usize },
+    #[error("{0}")]
     Rejected(Rejection),
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Rejection {
-    Crash {
-        crashes: usize,
-    },
-    SetAside {
-        topic: String,
-    },
+    #[error(
+        "the service rejects the message: it crashed {crashes} times and wrote nothing; \
+         check the message and its settings"
+    )]
+    Crash { crashes: usize },
+    #[error(
+        "the service rejects the message: it sent the events to {topic}; check the \
+         message, or name that topic with `try --output` if it is the intended result"
+    )]
+    SetAside { topic: String },
+    #[error(
+        "the service rejects the message: it reports errors and writes nothing; check the \
+         message and its settings, or raise `--settle` if the errors pass"
+    )]
     LastingError,
     /// The same, while the broker sends it the events again.
+    #[error(
+        "the service gets the same events again and again: it reports errors and writes \
+         nothing; check its client, its settings and the message"
+    )]
     RedeliveryLoop,
     /// No write, ACK or error: the events may be in a buffer.
+    #[error(
+        "the service got its events and logged no error, but wrote nothing and \
+         acknowledged nothing; if it buffers them, shorten its flush timer or lower its \
+         batch size for the test"
+    )]
     NoReaction,
+    #[error(
+        "the service wrote nothing without faults, so it ignores or rejects the message; \
+         check the message and its database settings, or raise `--settle`"
+    )]
     NoEffect,
+    #[error(
+        "without faults, the service wrote only to ignored tables; remove the tables with \
+         its effects from `--ignore`, or check the message"
+    )]
     OnlyIgnoredWrites,
 }
 
@@ -146,53 +177,6 @@ impl Evidence {
     fn has_no_reaction(&self) -> bool {
         let has_failed = self.has_error || self.crashes > 0 || self.error_topic.is_some();
         self.lacks_acks && !has_failed && !self.has_probes && !self.is_in_redelivery_loop
-    }
-}
-
-impl fmt::Display for Problem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::CannotPublish { topic } => write!(
-                f,
-                "without faults, the service cannot publish, because {} does not exist; name it \
-                 with `try --output` or `--dlq`, or create it in the project",
-                topic.as_ref().map_or(String::from("its topic"), |name| format!("topic {name}"))
-            ),
-            Self::KeepsCrashing { crashes } => {
-                write!(f, "without faults, the service crashed {crashes} times")
-            }
-            Self::Rejected(Rejection::Crash { crashes }) => write!(
-                f,
-                "the service rejects the message: it crashed {crashes} times and wrote nothing; \
-                 check the message and its settings"
-            ),
-            Self::Rejected(Rejection::SetAside { topic }) => write!(
-                f,
-                "the service rejects the message: it sent the events to {topic}; check the \
-                 message, or name that topic with `try --output` if it is the intended result"
-            ),
-            Self::Rejected(Rejection::LastingError) => f.write_str(
-                "the service rejects the message: it reports errors and writes nothing; check the \
-                 message and its settings, or raise `--settle` if the errors pass",
-            ),
-            Self::Rejected(Rejection::RedeliveryLoop) => f.write_str(
-                "the service gets the same events again and again: it reports errors and writes \
-                 nothing; check its client, its settings and the message",
-            ),
-            Self::Rejected(Rejection::NoReaction) => f.write_str(
-                "the service got its events and logged no error, but wrote nothing and \
-                 acknowledged nothing; if it buffers them, shorten its flush timer or lower its \
-                 batch size for the test",
-            ),
-            Self::Rejected(Rejection::OnlyIgnoredWrites) => f.write_str(
-                "without faults, the service wrote only to ignored tables; remove the tables with \
-                 its effects from `--ignore`, or check the message",
-            ),
-            Self::Rejected(Rejection::NoEffect) => f.write_str(
-                "the service wrote nothing without faults, so it ignores or rejects the message; \
-                 check the message and its database settings, or raise `--settle`",
-            ),
-        }
     }
 }
 
