@@ -92,6 +92,17 @@ impl History {
         Self { records: Arc::new(records), ..Self::default() }
     }
 
+    /// Parses a history of these contents, each with its time in microseconds.
+    #[cfg(test)]
+    pub(crate) fn from_timed(
+        events: impl IntoIterator<Item = (u64, impl serde::Serialize)>,
+    ) -> Self {
+        let lines = events.into_iter().enumerate().map(|(seq, (at_us, event))| {
+            serde_json::json!({"seq": seq, "at_us": at_us, "event": event}).to_string() + "\n"
+        });
+        Self::parse(&lines.collect::<String>()).expect("a history")
+    }
+
     /// Reads only the global records of a sealed history: those that do not belong to one event.
     /// They are few, however large the history is.
     pub(crate) fn read_global(path: &Path) -> Result<Self, HistoryError> {

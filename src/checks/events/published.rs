@@ -222,7 +222,7 @@ fn acked_by_all(cursors: &BTreeMap<&str, &Cursor>, position: &Position) -> bool 
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
     use crate::checks::FindingResult;
@@ -257,11 +257,7 @@ mod tests {
                 }],
             }}),
         ];
-        let to_line = |(seq, event): (usize, &Value)| {
-            json!({"seq": seq, "at_us": seq, "event": event}).to_string()
-        };
-        let lines = Vec::from_iter(events.iter().enumerate().map(to_line));
-        let history = History::parse(&lines.join("\n")).expect("a history");
+        let history = History::from_timed((0..).zip(&events));
         let scope = json!({
             "destinations": [], "drained": true, "faults": [], "pins": [], "delivery_cap": 100,
         });

@@ -154,11 +154,7 @@ impl Run {
     fn history(&self) -> History {
         let mut records = self.records.clone();
         records.push((self.now_ms, json!({"sealed": {"records": records.len()}})));
-        let line = |(seq, (ms, event)): (usize, &(u64, Value))| {
-            json!({"seq": seq, "at_us": ms * 1000, "event": event}).to_string() + "\n"
-        };
-        let text: String = records.iter().enumerate().map(line).collect();
-        History::parse(&text).unwrap()
+        History::from_timed(records.into_iter().map(|(ms, event)| (ms * 1000, event)))
     }
 
     fn symptoms(&self) -> Vec<String> {

@@ -273,12 +273,7 @@ mod tests {
         }
         let seal = json!({"sealed": {"records": records.len()}});
         records.push((end_s, seal));
-        let mut text = String::new();
-        for (seq, (at_s, event)) in records.into_iter().enumerate() {
-            let record = json!({"seq": seq, "at_us": at_s * SECOND_US, "event": event});
-            text += &format!("{record}\n");
-        }
-        History::parse(&text).expect("a history")
+        History::from_timed(records.into_iter().map(|(at_s, event)| (at_s * SECOND_US, event)))
     }
 
     fn asked() -> [Question; 1] {

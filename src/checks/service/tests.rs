@@ -2,14 +2,13 @@
 
 use std::cmp::Ordering;
 
-use serde_json::json;
-
 use super::changes::RowChange;
 use super::*;
 use crate::checks::Finding;
 use crate::checks::FindingResult::{Holds, Indeterminate, Violated};
 use crate::evidence::event::PlannedEvent;
 use crate::evidence::event::table::Row;
+use crate::names::event_id::event_id;
 
 /// A table from rows such as `id=1 order=e-0001`, separated by commas. The first column is its key.
 pub(super) fn table(name: &str, rows: &str) -> Table {
@@ -55,20 +54,23 @@ pub(super) fn history_from(
     events.extend_from_slice(extra_events);
     events.extend([done(SettleStep::Expected), done(SettleStep::FinalReads)]);
     events.push(Event::Sealed { records: events.len() as u64 });
-    let line = |(seq, event)| json!({"seq": seq, "at_us": seq, "event": event}).to_string() + "\n";
-    History::parse(&events.iter().enumerate().map(line).collect::<String>()).expect("a history")
+    History::from_timed((0..).zip(events))
 }
 
-pub(super) fn planned_seventh_event() -> Event {
+pub(super) fn planned_event(ordinal: u32, key: u32, amount: Option<i64>) -> Event {
     Event::Planned(PlannedEvent {
-        event: String::from("e-0007"),
-        key: String::from("k-2"),
+        event: event_id(ordinal),
+        key: format!("k-{key}"),
         payload_sha256: String::new(),
         properties: Default::default(),
         poison: false,
         marked: false,
-        amount: Some(201),
+        amount,
     })
+}
+
+pub(super) fn planned_seventh_event() -> Event {
+    planned_event(7, 2, Some(201))
 }
 
 fn compare(spec: &StateSpec, runs: [&[Table]; 3], is_ordered: bool) -> Finding {

@@ -112,8 +112,7 @@ mod tests {
         let spec = serde_json::from_value(json!({"id": "f", "at": at, "action": action}));
         let stages: Vec<FaultStage> = serde_json::from_value(json!(stages)).expect("stages");
         let numbered: Vec<_> = (0..).zip(&stages).collect();
-        let record = json!({"seq": 0, "at_us": 0, "event": {"phase": {"name": "flow"}}});
-        let history = History::parse(&format!("{record}\n")).expect("a history");
+        let history = History::from_timed([(0, json!({"phase": {"name": "flow"}}))]);
         confirm(&spec.expect("a fault"), &numbered, &history).is_ok()
     }
 

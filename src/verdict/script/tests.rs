@@ -46,11 +46,7 @@ fn history(unit: &Unit, records: &[Value]) -> History {
     }
     events.extend_from_slice(records);
     events.push(json!({"sealed": {"records": 0}}));
-    let line = |(seq, event): (usize, &Value)| {
-        json!({"seq": seq, "at_us": seq * 1000, "event": event}).to_string()
-    };
-    let lines: Vec<String> = events.iter().enumerate().map(line).collect();
-    History::parse(&lines.join("\n")).unwrap()
+    History::from_timed((0..).step_by(1000).zip(events))
 }
 
 fn invoked(id: u32, action: &str, client: &str, events: &[&str], deliveries: &[u32]) -> Value {

@@ -50,11 +50,7 @@ fn history(observations: &[Value]) -> History {
         events.push(confirmed(event, position));
     }
     events.extend_from_slice(observations);
-    let mut lines = Vec::new();
-    for (seq, event) in events.iter().enumerate() {
-        lines.push(json!({"seq": seq, "at_us": 0, "event": event}).to_string());
-    }
-    History::parse(&lines.join("\n")).expect("a history")
+    History::from_timed(events.iter().map(|event| (0, event)))
 }
 
 fn examine_with(spec: &Value, observations: &[Value], libraries: Vec<PinSubject>) -> Finding {

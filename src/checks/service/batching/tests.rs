@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::super::tests::{history_from, table};
+use super::super::tests::{history_from, planned_event, table};
 use super::super::text_shapes;
 use super::super::totals::add_totals;
 use super::*;
 use crate::checks::FindingResult::{self, Holds, Violated};
+use crate::evidence::event::Event;
 use crate::evidence::event::footprint::Footprint;
-use crate::evidence::event::{Event, PlannedEvent};
 use crate::evidence::secrets::is_generated;
 use crate::names::setting_names::SettingNames;
 
@@ -25,17 +25,8 @@ fn owned(name: &str, rows: &str) -> Table {
 }
 
 fn history(tables: &[Table]) -> History {
-    let planned = [(1, 1), (2, 2), (3, 1)].map(|(ordinal, key)| {
-        Event::Planned(PlannedEvent {
-            event: format!("e-000{ordinal}"),
-            key: format!("k-{key}"),
-            payload_sha256: String::new(),
-            properties: Default::default(),
-            poison: false,
-            marked: false,
-            amount: Some(100 + ordinal),
-        })
-    });
+    let planned = [(1, 1), (2, 2), (3, 1)]
+        .map(|(ordinal, key)| planned_event(ordinal, key, Some(100 + i64::from(ordinal))));
     let mut tables = [tables, &[owned("payments", PAYMENTS)]].concat();
     add_totals(&mut tables);
     let footprints = (1..=3).map(|ordinal| {

@@ -38,9 +38,8 @@ mod tests {
     use serde_json::json;
 
     use super::super::policy::Defaults;
-    use super::super::tests::history;
+    use super::super::tests::{history, plain_run};
     use super::*;
-    use crate::checks::service::Histories;
     use crate::checks::service::StateSpec;
     use crate::checks::service::tests::table;
 
@@ -49,15 +48,7 @@ mod tests {
             let keys = Table { purpose: Some(purpose), ..table("counters", rows) };
             history(3, &[(90, json!({"table": keys}))])
         });
-        let run = RiskRun {
-            spec,
-            histories: Histories::new(&run, [&serial; 2]),
-            faults: &[],
-            bad_message: None,
-            is_partitioned: false,
-            has_idle_gap: false,
-            disturbs_input: false,
-        };
+        let run = plain_run(spec, &run, &serial);
         assess(&run).iter().any(|assessment| matches!(assessment, Assessment::Observed(_)))
     }
 

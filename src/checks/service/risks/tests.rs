@@ -44,11 +44,7 @@ pub(in crate::checks::service) fn history(events: u32, extra: &[Timed]) -> Histo
     records.extend_from_slice(extra);
     records.push((99, json!({"settle": {"step": "final_reads", "done": true, "detail": ""}})));
     records.sort_by_key(|(at_s, _)| *at_s);
-    let mut lines = Vec::new();
-    for (seq, (at_s, event)) in records.into_iter().enumerate() {
-        lines.push(json!({"seq": seq, "at_us": at_s * 1_000_000, "event": event}).to_string());
-    }
-    History::parse(&lines.join("\n")).expect("a history")
+    History::from_timed(records.into_iter().map(|(at_s, event)| (at_s * 1_000_000, event)))
 }
 
 fn stored(kind: TableKind, name: &str, rows: &str) -> Timed {
@@ -99,6 +95,23 @@ fn call_fault(action: &str) -> Value {
     json!({"interaction": {"id": "fault", "at": at, "event": 1, "action": action}})
 }
 
+/// A run without a fault, a bad message or any other disturbance.
+pub(super) fn plain_run<'a>(
+    spec: &'a StateSpec,
+    run: &'a History,
+    serial: &'a History,
+) -> RiskRun<'a> {
+    RiskRun {
+        spec,
+        histories: Histories::new(run, [serial; 2]),
+        faults: &[],
+        bad_message: None,
+        is_partitioned: false,
+        has_idle_gap: false,
+        disturbs_input: false,
+    }
+}
+
 fn shows_with(
     risk: Risk,
     spec: &StateSpec,
@@ -107,13 +120,10 @@ fn shows_with(
 ) -> Option<bool> {
     let faults: [FaultSpec; 1] = [serde_json::from_value(fault).expect("a fault")];
     let run = RiskRun {
-        spec,
         histories: Histories { run, first, second },
         faults: &faults,
         bad_message: Some(risk),
-        is_partitioned: false,
-        has_idle_gap: false,
-        disturbs_input: false,
+        ..plain_run(spec, run, first)
     };
     match Assessment::strongest(run.assess(risk).into_iter()) {
         Assessment::NoEvidence => None,
@@ -278,15 +288,8 @@ fn a_plan_of_an_older_release_gets_no_idle_exit() {
     let exited = json!({"process": process(), "exit": {"code": 0}, "output": ""});
     let history = history(3, &[(9, json!({"program_exited": exited}))]);
     let assess = |burst: Option<&str>| {
-        let run = RiskRun {
-            spec: &StateSpec { burst: burst.map(String::from), ..StateSpec::default() },
-            histories: Histories::new(&history, [&history; 2]),
-            faults: &[],
-            bad_message: None,
-            is_partitioned: false,
-            has_idle_gap: true,
-            disturbs_input: false,
-        };
+        let spec = StateSpec { burst: burst.map(String::from), ..StateSpec::default() };
+        let run = RiskRun { has_idle_gap: true, ..plain_run(&spec, &history, &history) };
         Assessment::strongest(run.assess(Risk::IdleExit).into_iter())
     };
     assert!(matches!(assess(Some("reference-burst")), Assessment::Observed(_)));
@@ -314,15 +317,7 @@ fn a_setting_is_a_risk_if_a_service_has_only_its_risky_value() {
 }
 
 fn without_fault(risk: Risk, spec: &StateSpec, run: &History, serial: &History) -> Assessment {
-    let run = RiskRun {
-        spec,
-        histories: Histories::new(run, [serial; 2]),
-        faults: &[],
-        bad_message: None,
-        is_partitioned: false,
-        has_idle_gap: false,
-        disturbs_input: true,
-    };
+    let run = RiskRun { disturbs_input: true, ..plain_run(spec, run, serial) };
     Assessment::strongest(run.assess(risk).into_iter())
 }
 

@@ -44,10 +44,7 @@ pub(crate) fn history(items: &str) -> History {
             records.extend(contents(&words, &event, at_us).into_iter().map(|one| (at_us, one)));
         }
     }
-    let lines = records.iter().enumerate().map(|(seq, (at_us, event))| {
-        json!({"seq": seq, "at_us": at_us, "event": event}).to_string()
-    });
-    History::parse(&Vec::from_iter(lines).join("\n")).expect("a history")
+    History::from_timed(records)
 }
 
 fn contents(words: &[&str], event: &str, at_us: u64) -> Vec<Value> {

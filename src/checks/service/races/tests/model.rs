@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 
 use crate::checks::service::StateSpec;
 use crate::checks::service::races::{Schedule, WitnessRun};
-use crate::checks::service::tests::{history_from, table};
+use crate::checks::service::tests::{history_from, planned_event, table};
 use crate::evidence::History;
 use crate::evidence::event::checkpoint::{Checkpoint, Hold};
 use crate::evidence::event::footprint::{Footprint, Statement, TableFootprint};
 use crate::evidence::event::table::{Table, TableKind};
-use crate::evidence::event::{CallResult, CommittedWrite, Event, PlannedEvent, Process};
+use crate::evidence::event::{CallResult, CommittedWrite, Event, Process};
 use crate::evidence::source::{HistorySource, UnusableHistory};
 use crate::names::event_id::event_id;
 use crate::names::{CallOutcome, Operation};
@@ -112,15 +112,7 @@ fn disclose(digest: &str) -> String {
 }
 
 pub(super) fn planned(event: u32, key: u32) -> Event {
-    Event::Planned(PlannedEvent {
-        event: event_id(event),
-        key: format!("k-{key}"),
-        payload_sha256: String::new(),
-        properties: Default::default(),
-        poison: false,
-        marked: false,
-        amount: None,
-    })
+    planned_event(event, key, None)
 }
 
 fn published(event: u32) -> Event {
