@@ -203,26 +203,22 @@ impl<B: Broker> Broker for TimeoutBroker<B> {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Read;
     use std::net::TcpListener;
     use std::time::Instant;
 
     use super::*;
     use crate::servers::brokers::pulsar::PulsarObserver;
+    use crate::servers::brokers::pulsar::admin_tests::{Mock, targets};
 
     /// The kernel accepts the connection, but no process reads from it.
-    #[test]
-    fn a_call_to_a_frozen_server_times_out() {
+    #[tokio::test]
+    async fn a_call_to_a_frozen_server_times_out() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let base = format!("http://{}", listener.local_addr().unwrap());
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let started = Instant::now();
         let limit = Duration::from_millis(200);
-        let outcome = runtime.block_on(async {
-            let broker = TimeoutBroker::new(PulsarObserver::new(&base)?, limit);
-            broker.attest(None).await
-        });
-        let error = outcome.unwrap_err();
+        let broker = TimeoutBroker::new(PulsarObserver::new(&base).unwrap(), limit);
+        let error = broker.attest(None).await.unwrap_err();
         assert!(error.to_string().contains("timed out after 200 ms"), "{error}");
         assert!(started.elapsed() < Duration::from_secs(5));
     }
@@ -261,27 +257,11 @@ mod tests {
         assert_eq!(error.detail, "no progress for 6 ms");
     }
 
-    #[test]
-    fn a_timely_response_is_returned_unchanged() {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let base = format!("http://{}", listener.local_addr().unwrap());
-        let server = std::thread::spawn(move || {
-            let (mut stream, _) = listener.accept().unwrap();
-            let mut request = [0; 4096];
-            let length = stream.read(&mut request).unwrap();
-            let response =
-                b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\nConnection: close\r\n\r\n4.2.4";
-            std::io::Write::write_all(&mut stream, response).unwrap();
-            String::from_utf8_lossy(&request[..length]).into_owned()
-        });
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let attestation = runtime.block_on(async {
-            TimeoutBroker::new(PulsarObserver::new(&base).unwrap(), CALL_TIMEOUT)
-                .attest(None)
-                .await
-                .unwrap()
-        });
-        assert_eq!(attestation.version, "4.2.4");
-        assert!(server.join().unwrap().starts_with("GET /admin/v2/brokers/version HTTP/1.1"));
+    #[tokio::test]
+    async fn a_timely_response_is_returned_unchanged() {
+        let mock = Mock::with_responses(&[("200 OK", "4.2.4")]);
+        let broker = TimeoutBroker::new(PulsarObserver::new(&mock.url()).unwrap(), CALL_TIMEOUT);
+        assert_eq!(broker.attest(None).await.unwrap().version, "4.2.4");
+        assert_eq!(targets(&mock), ["GET /admin/v2/brokers/version"]);
     }
 }

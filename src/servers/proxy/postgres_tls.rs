@@ -88,7 +88,6 @@ async fn decline(mut client: TcpStream) -> Result<Box<dyn Transport>> {
 mod tests {
     use std::sync::Arc;
 
-    use tokio::net::TcpListener;
     use tokio_rustls::TlsConnector;
     use tokio_rustls::rustls::pki_types::ServerName;
     use tokio_rustls::rustls::{ClientConfig, RootCertStore};
@@ -96,14 +95,9 @@ mod tests {
     use super::*;
     use crate::host::env::tls::crypto_provider;
     use crate::servers::proxy::login::LoginFilter;
+    use crate::servers::proxy::transport::socket_pair;
 
     const STARTUP: &[u8] = b"\0\0\0\x12\0\x03\0\0user\0app\0\0";
-
-    async fn socket_pair() -> Result<(TcpStream, TcpStream)> {
-        let listener = TcpListener::bind("127.0.0.1:0").await?;
-        let near = TcpStream::connect(listener.local_addr()?).await?;
-        Ok((near, listener.accept().await?.0))
-    }
 
     fn connector() -> TlsConnector {
         let mut roots = RootCertStore::empty();

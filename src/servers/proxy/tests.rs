@@ -71,15 +71,15 @@ fn register_without_frame_fault(proxy: &TcpProxy) -> Arc<UnitConnections> {
     register_fault(proxy, "", ProxyAction::Drop).0
 }
 
-async fn listen() -> (TcpListener, u16) {
+async fn proxied_server(kind: ServerKind) -> (TcpListener, TcpProxy) {
     let server = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("bound");
     let port = server.local_addr().expect("address").port();
-    (server, port)
+    (server, proxy_to(kind, port).await)
 }
 
 /// The server echoes only after EOF, so a test hangs unless the proxy forwards the half-close.
-async fn start_echo_server() -> u16 {
-    let (server, port) = listen().await;
+async fn proxied_echo_server() -> TcpProxy {
+    let (server, proxy) = proxied_server(ServerKind::Pulsar).await;
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = server.accept().await {
             let mut received = Vec::new();
@@ -88,7 +88,7 @@ async fn start_echo_server() -> u16 {
             }
         }
     });
-    port
+    proxy
 }
 
 async fn proxy_to(server: ServerKind, port: u16) -> TcpProxy {
@@ -110,8 +110,7 @@ async fn round_trip(proxy: &TcpProxy, sent: &[u8]) -> std::io::Result<Vec<u8>> {
 
 #[tokio::test]
 async fn bytes_and_half_closes_are_forwarded_unchanged() {
-    let port = start_echo_server().await;
-    let proxy = proxy_to(ServerKind::Pulsar, port).await;
+    let proxy = proxied_echo_server().await;
     let sent: Vec<u8> = (0..=255).cycle().take(300_000).collect();
     assert!(round_trip(&proxy, &sent).await.expect("echoed") == sent);
     // Now the proxy parses the traffic, which is not valid frames.
@@ -130,7 +129,6 @@ async fn connection_is_closed_if_the_server_is_down() {
 
 #[tokio::test]
 async fn action_applies_only_to_its_frame() {
-    let port = start_echo_server().await;
     let sent = [PONG, PING, PONG].concat();
     // The action applies again to each Ping that the server echoes.
     let cases = [
@@ -139,7 +137,7 @@ async fn action_applies_only_to_its_frame() {
         (ProxyAction::Delay(Duration::from_millis(1)), sent.clone(), vec![1, 1]),
     ];
     for (action, expected_bytes, expected_receipts) in cases {
-        let proxy = proxy_to(ServerKind::Pulsar, port).await;
+        let proxy = proxied_echo_server().await;
         let (_unit, hooks) = register_fault(&proxy, "Ping", action);
         let received = round_trip(&proxy, &sent).await.expect("echoed");
         assert_eq!(received, expected_bytes, "{action:?}");
@@ -149,8 +147,7 @@ async fn action_applies_only_to_its_frame() {
 
 #[tokio::test]
 async fn action_applies_to_each_of_ten_thousand_frames() {
-    let port = start_echo_server().await;
-    let proxy = proxy_to(ServerKind::Pulsar, port).await;
+    let proxy = proxied_echo_server().await;
     let (_unit, hooks) = register_fault(&proxy, "Ping", ProxyAction::Drop);
     let sent = [PING, PONG].concat().repeat(10_000);
     let received = round_trip(&proxy, &sent).await.expect("echoed");
@@ -160,9 +157,8 @@ async fn action_applies_to_each_of_ten_thousand_frames() {
 
 #[tokio::test]
 async fn sever_ends_only_the_connection_of_its_frame() {
-    let port = start_echo_server().await;
     for action in [ProxyAction::SeverBefore, ProxyAction::SeverAfter] {
-        let proxy = proxy_to(ServerKind::Pulsar, port).await;
+        let proxy = proxied_echo_server().await;
         let (_unit, _) = register_fault(&proxy, "Ping", action);
         let closed_normally = round_trip(&proxy, &PING).await.is_ok_and(|echo| echo.is_empty());
         assert!(closed_normally || action == ProxyAction::SeverBefore);
@@ -172,8 +168,7 @@ async fn sever_ends_only_the_connection_of_its_frame() {
 
 #[tokio::test]
 async fn held_frame_reaches_the_server_after_the_worker_dies() {
-    let (server, port) = listen().await;
-    let proxy = proxy_to(ServerKind::Pulsar, port).await;
+    let (server, proxy) = proxied_server(ServerKind::Pulsar).await;
     let (_unit, hooks) = register_fault(&proxy, "Ping", ProxyAction::Hold);
     let mut worker = connect(&proxy).await;
     let (mut accepted, _) = server.accept().await.expect("accepted");
@@ -194,8 +189,7 @@ async fn held_frame_reaches_the_server_after_the_worker_dies() {
 
 #[tokio::test]
 async fn hold_and_sever_loses_the_frame_and_the_traffic_behind_it() {
-    let (server, port) = listen().await;
-    let proxy = proxy_to(ServerKind::Pulsar, port).await;
+    let (server, proxy) = proxied_server(ServerKind::Pulsar).await;
     let (_unit, hooks) = register_fault(&proxy, "Pong", ProxyAction::HoldAndSever);
     let mut worker = connect(&proxy).await;
     let (mut accepted, _) = server.accept().await.expect("accepted");
@@ -212,8 +206,7 @@ async fn hold_and_sever_loses_the_frame_and_the_traffic_behind_it() {
 
 #[tokio::test]
 async fn forgotten_request_gets_a_success_response() {
-    let port = start_echo_server().await;
-    let proxy = proxy_to(ServerKind::Pulsar, port).await;
+    let proxy = proxied_echo_server().await;
     let (_unit, hooks) = register_fault(&proxy, "Send", ProxyAction::Forget);
     let received = round_trip(&proxy, &SEND).await.expect("a response");
     let mut parser =
@@ -227,8 +220,7 @@ async fn forgotten_request_gets_a_success_response() {
 
 #[tokio::test]
 async fn throttled_connection_is_slow_but_loses_nothing() {
-    let port = start_echo_server().await;
-    let proxy = proxy_to(ServerKind::Pulsar, port).await;
+    let proxy = proxied_echo_server().await;
     let unit = register_without_frame_fault(&proxy);
     unit.set_condition(
         ConnectionScope::All,
@@ -244,8 +236,7 @@ async fn throttled_connection_is_slow_but_loses_nothing() {
 
 #[tokio::test]
 async fn refused_resets_existing_and_new_connections() {
-    let port = start_echo_server().await;
-    let proxy = proxy_to(ServerKind::Pulsar, port).await;
+    let proxy = proxied_echo_server().await;
     let unit = register_without_frame_fault(&proxy);
     let mut existing = connect(&proxy).await;
     existing.write_all(&PING).await.expect("written");
@@ -260,8 +251,7 @@ async fn refused_resets_existing_and_new_connections() {
 
 #[tokio::test]
 async fn network_faults_of_two_processes_are_independent() {
-    let port = start_echo_server().await;
-    let proxy = proxy_to(ServerKind::Pulsar, port).await;
+    let proxy = proxied_echo_server().await;
     let unit = register_without_frame_fault(&proxy);
     let scope =
         |worker: &str| ConnectionScope::Of(Process { worker: worker.to_owned(), incarnation: 1 });
@@ -276,9 +266,8 @@ async fn network_faults_of_two_processes_are_independent() {
 
 #[tokio::test]
 async fn silent_network_delivers_everything_once_healed() {
-    let port = start_echo_server().await;
     for condition in [NetworkCondition::Silent, NetworkCondition::SilentTo(Direction::ToWorker)] {
-        let proxy = proxy_to(ServerKind::Pulsar, port).await;
+        let proxy = proxied_echo_server().await;
         let unit = register_without_frame_fault(&proxy);
         unit.set_condition(ConnectionScope::All, condition);
         let heal_once_blocked = async {
@@ -295,8 +284,7 @@ async fn silent_network_delivers_everything_once_healed() {
 
 #[tokio::test]
 async fn half_open_connection_ends_only_for_the_server() {
-    let (server, port) = listen().await;
-    let proxy = proxy_to(ServerKind::Pulsar, port).await;
+    let (server, proxy) = proxied_server(ServerKind::Pulsar).await;
     let unit = register_without_frame_fault(&proxy);
     let mut worker = connect(&proxy).await;
     let (mut accepted, _) = server.accept().await.expect("accepted");
@@ -313,8 +301,7 @@ async fn parted_connection_closes_gracefully_and_only_for_the_server() {
     let cases =
         [(ProxyAction::PartBefore, PONG.to_vec()), (ProxyAction::PartAfter, [PONG, PING].concat())];
     for (action, expected) in cases {
-        let (server, port) = listen().await;
-        let proxy = proxy_to(ServerKind::Pulsar, port).await;
+        let (server, proxy) = proxied_server(ServerKind::Pulsar).await;
         let (unit, hooks) = register_fault(&proxy, "Ping", action);
         let mut worker = connect(&proxy).await;
         let (mut accepted, _) = server.accept().await.expect("accepted");
@@ -338,8 +325,7 @@ async fn parted_connection_closes_gracefully_and_only_for_the_server() {
 
 #[tokio::test]
 async fn injected_kafka_error_keeps_the_order_of_responses() {
-    let (server, port) = listen().await;
-    let proxy = proxy_to(ServerKind::Kafka, port).await;
+    let (server, proxy) = proxied_server(ServerKind::Kafka).await;
     let action = ProxyAction::Error(BrokerError::NotCoordinator);
     let (_unit, hooks) = register_fault(&proxy, "HeartbeatRequest", action);
     // The API keys are 12 for Heartbeat, 13 for LeaveGroup and 18 for ApiVersions.
@@ -362,8 +348,7 @@ async fn injected_kafka_error_keeps_the_order_of_responses() {
 
 #[tokio::test]
 async fn no_frame_overtakes_a_failed_pulsar_write() {
-    let port = start_echo_server().await;
-    let proxy = proxy_to(ServerKind::Pulsar, port).await;
+    let proxy = proxied_echo_server().await;
     let (_unit, _) =
         register_fault(&proxy, "Send", ProxyAction::Error(BrokerError::PersistenceError));
     let received = round_trip(&proxy, &[&SEND[..], &PING].concat()).await.expect("a response");
@@ -374,8 +359,7 @@ async fn no_frame_overtakes_a_failed_pulsar_write() {
 
 #[tokio::test]
 async fn a_late_request_arrives_after_the_traffic_of_the_next_connection() {
-    let (server, port) = listen().await;
-    let proxy = proxy_to(ServerKind::Pulsar, port).await;
+    let (server, proxy) = proxied_server(ServerKind::Pulsar).await;
     let (_unit, hooks) = register_fault(&proxy, "Ping", ProxyAction::DeliverLate);
     let mut worker = connect(&proxy).await;
     let (mut old_connection, _) = server.accept().await.expect("accepted");

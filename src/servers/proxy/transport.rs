@@ -40,3 +40,10 @@ impl OpenConnection {
         Self { client: Box::new(client), server: Box::new(server), dissector }
     }
 }
+
+#[cfg(test)]
+pub(crate) async fn socket_pair() -> std::io::Result<(TcpStream, TcpStream)> {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+    let near = TcpStream::connect(listener.local_addr()?).await?;
+    Ok((near, listener.accept().await?.0))
+}

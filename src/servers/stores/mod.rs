@@ -29,3 +29,15 @@ pub(crate) struct StoreProtocol {
     /// Is called once for each server of a unit, and does not connect yet.
     pub attach: fn(server: StoreServer) -> std::sync::Arc<dyn Store>,
 }
+
+/// The reads of a traffic capture, such as `mysql-go`.
+#[cfg(test)]
+fn capture(name: &str) -> Vec<(Direction, Vec<u8>)> {
+    let path = format!("{}/fixtures/testdata/wire/stores/{name}.wire", env!("CARGO_MANIFEST_DIR"));
+    let decode = |line: &str| {
+        let direction =
+            if line.starts_with('>') { Direction::ToServer } else { Direction::ToWorker };
+        (direction, hex::decode(&line[1..]).expect("hexadecimal"))
+    };
+    std::fs::read_to_string(path).expect("a capture").lines().map(decode).collect()
+}

@@ -163,24 +163,17 @@ mod tests {
     };
     use kafka_protocol::messages::{
         ConsumerGroupHeartbeatRequest, GroupId, JoinGroupRequest, ListOffsetsRequest,
-        MetadataRequest, OffsetFetchRequest, RequestHeader, ShareGroupHeartbeatRequest, TopicName,
+        MetadataRequest, OffsetFetchRequest, ShareGroupHeartbeatRequest, SyncGroupRequest,
+        TopicName,
     };
-    use kafka_protocol::protocol::{Encodable, Request};
+    use kafka_protocol::protocol::Request;
 
+    use super::super::response_tests::parsed;
     use super::*;
 
-    /// The names that a request uses. Also parses every truncation of the request, which must not
-    /// panic.
     fn uses<R: Request>(request: &R, version: i16) -> Vec<NameUse> {
-        let mut frame = Vec::new();
-        RequestHeader::default().encode(&mut frame, R::header_version(version)).unwrap();
-        request.encode(&mut frame, version).unwrap();
-        let api = Api { key: R::KEY, version };
-        let parse = |end: usize| of_request(api, &frame[8..end], &EventIndex::default());
-        for end in 8..frame.len() {
-            parse(end);
-        }
-        parse(frame.len()).unwrap_or_default()
+        let parse = |api, rest: &[u8]| of_request(api, rest, &EventIndex::default());
+        parsed(request, version, parse).unwrap_or_default()
     }
 
     fn orders() -> TopicName {
@@ -236,43 +229,28 @@ mod tests {
 
     #[test]
     fn a_consumer_joins_with_its_timeouts() {
-        fn timeouts<R: Request>(request: &R, version: i16) -> Option<Vec<u32>> {
-            let mut frame = Vec::new();
-            RequestHeader::default().encode(&mut frame, R::header_version(version)).unwrap();
-            request.encode(&mut frame, version).unwrap();
-            let parse =
-                |end: usize| group_timeouts_ms(Api { key: R::KEY, version }, &frame[8..end]);
-            (8..frame.len()).for_each(|end| drop(parse(end)));
-            parse(frame.len())
-        }
         let join = JoinGroupRequest::default().with_session_timeout_ms(6000);
-        assert_eq!(timeouts(&join, 0), Some(vec![6000]));
+        assert_eq!(parsed(&join, 0, group_timeouts_ms), Some(vec![6000]));
         for version in 1..=9 {
             let join = join.clone().with_rebalance_timeout_ms(9000);
-            assert_eq!(timeouts(&join, version), Some(vec![6000, 9000]));
+            assert_eq!(parsed(&join, version, group_timeouts_ms), Some(vec![6000, 9000]));
         }
         let routine = ConsumerGroupHeartbeatRequest::default().with_rebalance_timeout_ms(-1);
-        assert_eq!(timeouts(&routine, 1), None);
-        assert_eq!(timeouts(&routine.with_rebalance_timeout_ms(9000), 1), Some(vec![9000]));
+        assert_eq!(parsed(&routine, 1, group_timeouts_ms), None);
+        let first = routine.with_rebalance_timeout_ms(9000);
+        assert_eq!(parsed(&first, 1, group_timeouts_ms), Some(vec![9000]));
     }
 
     #[test]
     fn a_member_names_itself_in_both_group_protocols() {
-        fn member<R: Request>(request: &R, version: i16) -> Option<String> {
-            let mut frame = Vec::new();
-            RequestHeader::default().encode(&mut frame, R::header_version(version)).unwrap();
-            request.encode(&mut frame, version).unwrap();
-            let parse = |end: usize| member_id(Api { key: R::KEY, version }, &frame[8..end]);
-            (8..frame.len()).for_each(|end| drop(parse(end)));
-            parse(frame.len())
-        }
-        let sync = kafka_protocol::messages::SyncGroupRequest::default().with_group_id(billing());
+        let sync =
+            SyncGroupRequest::default().with_group_id(billing()).with_member_id("m-1".into());
         for version in 0..=5 {
-            assert_eq!(member(&sync.clone().with_member_id("m-1".into()), version).unwrap(), "m-1");
+            assert_eq!(parsed(&sync, version, member_id).unwrap(), "m-1");
         }
         let heartbeat = ConsumerGroupHeartbeatRequest::default().with_group_id(billing());
-        assert_eq!(member(&heartbeat.with_member_id("m-2".into()), 1).unwrap(), "m-2");
-        assert_eq!(member(&JoinGroupRequest::default(), 9), None);
+        assert_eq!(parsed(&heartbeat.with_member_id("m-2".into()), 1, member_id).unwrap(), "m-2");
+        assert_eq!(parsed(&JoinGroupRequest::default(), 9, member_id), None);
     }
 
     #[test]

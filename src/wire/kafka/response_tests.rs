@@ -56,6 +56,16 @@ fn encode<R: Request>(request: &R, version: i16) -> Vec<u8> {
     frame
 }
 
+/// Parses what follows the correlation id. Also parses every truncation, which must not panic.
+pub(super) fn parsed<R: Request, T>(request: &R, version: i16, parse: fn(Api, &[u8]) -> T) -> T {
+    let api = Api { key: R::KEY, version };
+    let rest = &encode(request, version)[LENGTH_PREFIX_BYTES + 8..];
+    for end in 0..rest.len() {
+        parse(api, &rest[..end]);
+    }
+    parse(api, rest)
+}
+
 fn decode<R: Decodable + HeaderVersion>(frame: &[u8], version: i16) -> R {
     let mut bytes = bytes::Bytes::copy_from_slice(&frame[LENGTH_PREFIX_BYTES..]);
     let header = ResponseHeader::decode(&mut bytes, R::header_version(version)).unwrap();

@@ -105,24 +105,15 @@ mod tests {
 
     use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
     use kafka_protocol::messages::{
-        ConsumerGroupHeartbeatRequest, FetchRequest, JoinGroupRequest, ProduceRequest,
-        RequestHeader, TopicName,
+        ConsumerGroupHeartbeatRequest, FetchRequest, JoinGroupRequest, ProduceRequest, TopicName,
     };
-    use kafka_protocol::protocol::{Encodable, Request};
+    use kafka_protocol::protocol::Request;
 
+    use super::super::response_tests::parsed;
     use super::*;
 
-    /// The settings that a request shows. Also parses every truncation of the request, which must
-    /// not panic.
     fn settings<R: Request>(request: &R, version: i16) -> Option<Vec<ClientSetting>> {
-        let mut frame = Vec::new();
-        RequestHeader::default().encode(&mut frame, R::header_version(version)).unwrap();
-        request.encode(&mut frame, version).unwrap();
-        let parse = |end: usize| body_settings(Api { key: R::KEY, version }, &frame[8..end]);
-        for end in 8..frame.len() {
-            parse(end);
-        }
-        parse(frame.len())
+        parsed(request, version, body_settings)
     }
 
     #[test]

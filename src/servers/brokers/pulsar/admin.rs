@@ -264,9 +264,9 @@ pub(super) fn broker_error(
 
 #[cfg(test)]
 mod tests {
-    use std::io::{Read, Write};
     use std::net::TcpListener;
 
+    use super::super::admin_tests::Mock;
     use super::*;
 
     #[test]
@@ -287,48 +287,24 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_redirect_is_retried_instead_of_followed() {
+    #[tokio::test]
+    async fn a_redirect_is_retried_instead_of_followed() {
         let elsewhere = TcpListener::bind("127.0.0.1:0").unwrap();
         elsewhere.set_nonblocking(true).unwrap();
         let location = format!("http://{}/", elsewhere.local_addr().unwrap());
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let base = format!("http://{}", listener.local_addr().unwrap());
-        let server = std::thread::spawn(move || {
-            let moved = format!("307 Temporary Redirect\r\nLocation: {location}");
-            for (status, body) in [(moved.as_str(), ""), ("200 OK", "4.2.4")] {
-                let (mut stream, _) = listener.accept().unwrap();
-                let mut request = [0; 4096];
-                assert!(stream.read(&mut request).unwrap() > 0);
-                let length = body.len();
-                let head = format!("Content-Length: {length}\r\nConnection: close");
-                write!(stream, "HTTP/1.1 {status}\r\n{head}\r\n\r\n{body}").unwrap();
-            }
-        });
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let reply = runtime.block_on(async {
-            let admin = AdminClient::new(&base).unwrap();
-            admin.request(Method::GET, &["brokers", "version"], None).await.unwrap()
-        });
+        let moved = format!("307 Temporary Redirect\r\nLocation: {location}");
+        let mock = Mock::with_responses(&[(&moved, ""), ("200 OK", "4.2.4")]);
+        let admin = AdminClient::new(&mock.url()).unwrap();
+        let reply = admin.request(Method::GET, &["brokers", "version"], None).await.unwrap();
         assert_eq!(reply, AdminResponse { status: 200, text: "4.2.4".to_owned() });
-        server.join().unwrap();
         assert!(elsewhere.accept().is_err(), "the redirect was followed");
     }
 
     #[tokio::test]
     async fn a_creation_is_retried_only_after_a_server_error() {
-        use std::io::{Read, Write};
-
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let base = format!("http://{}", listener.local_addr().unwrap());
-        std::thread::spawn(move || {
-            for status in ["500 Server Error", "204 No Content", "403 Forbidden"] {
-                let (mut stream, _) = listener.accept().unwrap();
-                assert!(stream.read(&mut [0; 4096]).unwrap() > 0);
-                write!(stream, "HTTP/1.1 {status}\r\nConnection: close\r\n\r\n").unwrap();
-            }
-        });
-        let admin = AdminClient::new(&base).unwrap();
+        let statuses = ["500 Server Error", "204 No Content", "403 Forbidden"];
+        let mock = Mock::with_responses(&statuses.map(|status| (status, "")));
+        let admin = AdminClient::new(&mock.url()).unwrap();
         let create = || admin.create("create a topic", &["orders"], None);
         assert_eq!(create().await.unwrap().status, 204);
         let error = create().await.map(drop).unwrap_err().to_string();

@@ -12,7 +12,7 @@ use crate::servers::brokers::external::ClusterSession;
 const TOKEN: &str = "jwt";
 
 /// An HTTP server that handles one request on each connection.
-struct Mock {
+pub(crate) struct Mock {
     address: String,
     requests: Receiver<Request>,
 }
@@ -27,7 +27,7 @@ struct Request {
 
 impl Mock {
     /// `respond` returns the status, followed by any headers, and the body.
-    fn start(respond: impl Fn(&Request) -> (String, &'static str) + Send + 'static) -> Self {
+    fn start(mut respond: impl FnMut(&Request) -> (String, &'static str) + Send + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let (sender, requests) = mpsc::channel();
@@ -42,6 +42,18 @@ impl Mock {
             }
         });
         Self { address, requests }
+    }
+
+    /// Sends one status and body for each request, and exits at any further request.
+    pub(crate) fn with_responses(responses: &[(&str, &'static str)]) -> Self {
+        let responses: Vec<_> =
+            responses.iter().map(|&(status, body)| (status.to_owned(), body)).collect();
+        let mut responses = responses.into_iter();
+        Self::start(move |_| responses.next().unwrap())
+    }
+
+    pub(crate) fn url(&self) -> String {
+        format!("http://{}", self.address)
     }
 
     fn received(&self) -> Vec<Request> {
@@ -74,7 +86,7 @@ fn cluster_named_east(request: &Request) -> (String, &'static str) {
     ("204 No Content".into(), "")
 }
 
-fn targets(mock: &Mock) -> Vec<String> {
+pub(crate) fn targets(mock: &Mock) -> Vec<String> {
     mock.received().into_iter().map(|request| request.target).collect()
 }
 
@@ -90,7 +102,7 @@ async fn no_tenant_is_created_on_an_existing_cluster() {
 #[tokio::test]
 async fn a_new_tenant_allows_the_cluster_that_the_broker_names() {
     let mock = Mock::start(cluster_named_east);
-    let observer = PulsarObserver::new(&format!("http://{}", mock.address)).unwrap();
+    let observer = PulsarObserver::new(&mock.url()).unwrap();
     observer.create_namespace("shop/orders").await.unwrap();
     let created = ["PUT /admin/v2/tenants/shop", "PUT /admin/v2/namespaces/shop/orders"];
     assert_eq!(targets(&mock)[1..], created);

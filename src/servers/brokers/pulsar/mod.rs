@@ -3,7 +3,7 @@
 
 mod admin;
 #[cfg(test)]
-mod admin_tests;
+pub(super) mod admin_tests;
 mod alter;
 mod chunks;
 pub(crate) mod cluster;

@@ -188,33 +188,20 @@ mod tests {
     use std::io::{Read, Write};
     use std::net::TcpListener;
 
+    use super::super::admin_tests::Mock;
     use super::super::entry;
     use super::super::log::RETRY_TIMEOUT;
     use super::*;
     use crate::names::TopicRole;
 
     /// Reads one entry from a server that sends these responses, one per connection, and exits.
-    fn read_entry(responses: &'static [(&str, &str)]) -> Result<Vec<u8>, BrokerError> {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let base = format!("http://{}", listener.local_addr().unwrap());
-        std::thread::spawn(move || {
-            for (status, body) in responses {
-                let (mut stream, _) = listener.accept().unwrap();
-                let mut request = [0; 4096];
-                assert!(stream.read(&mut request).unwrap() > 0);
-                let length = body.len();
-                let head = format!("Content-Length: {length}\r\nConnection: close");
-                write!(stream, "HTTP/1.1 {status}\r\n{head}\r\n\r\n{body}").unwrap();
-            }
-        });
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        runtime.block_on(async {
-            let admin = AdminClient::new(&base).unwrap();
-            let topic = Topic { admin: &admin, name: "public/u-1/orders" };
-            let deadline = Instant::now() + Duration::from_secs(2);
-            let result = topic.fetch_entry(topic.name, (3, 0), deadline).await;
-            result.map(|(_, body)| body)
-        })
+    async fn read_entry(responses: &[(&str, &'static str)]) -> Result<Vec<u8>, BrokerError> {
+        let mock = Mock::with_responses(responses);
+        let admin = AdminClient::new(&mock.url()).unwrap();
+        let topic = Topic { admin: &admin, name: "public/u-1/orders" };
+        let deadline = Instant::now() + Duration::from_secs(2);
+        let result = topic.fetch_entry(topic.name, (3, 0), deadline).await;
+        result.map(|(_, body)| body)
     }
 
     /// Captured from Pulsar 3.0.7, without unrelated headers: one message, alone and in a batch.
@@ -262,19 +249,19 @@ mod tests {
         }
     }
 
-    #[test]
-    fn only_transient_errors_are_retried() {
-        assert_eq!(read_entry(&[("500 Server Error", "{}"), ("200 OK", "x")]).unwrap(), b"x");
+    #[tokio::test]
+    async fn only_transient_errors_are_retried() {
+        assert_eq!(read_entry(&[("500 Server Error", "{}"), ("200 OK", "x")]).await.unwrap(), b"x");
         // A retry would end with a refused connection.
-        let error = read_entry(&[("404 Not Found", "{}")]).unwrap_err().to_string();
+        let error = read_entry(&[("404 Not Found", "{}")]).await.unwrap_err().to_string();
         assert!(error.contains("3:0: 404"), "{error}");
     }
 
-    #[test]
-    fn a_read_waits_for_an_open_transaction_to_end() {
+    #[tokio::test]
+    async fn a_read_waits_for_an_open_transaction_to_end() {
         const OPEN: &str =
             "200 OK\r\nX-Pulsar-txn-aborted: false\r\nX-Pulsar-txn-uncommitted: true";
-        assert_eq!(read_entry(&[(OPEN, "x"), (OPEN, "x"), ("200 OK", "x")]).unwrap(), b"x");
+        assert_eq!(read_entry(&[(OPEN, "x"), (OPEN, "x"), ("200 OK", "x")]).await.unwrap(), b"x");
     }
 
     #[test]

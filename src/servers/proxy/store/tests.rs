@@ -1,12 +1,10 @@
 //! Tests the proxy of a store against an echo server.
 
-use std::net::Ipv4Addr;
-
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy};
-use tokio::net::TcpListener;
 
 use super::*;
 use crate::evidence::event::Process;
+use crate::servers::proxy::transport::socket_pair;
 use crate::servers::proxy::{ConnectionScope, FrameInjection, NetworkCondition, ProxyAction};
 use crate::wire::{Direction, Dissector, EventIndex, FrameLength, ParsedFrame};
 
@@ -30,7 +28,7 @@ impl Dissector for Echo {
 #[async_trait]
 impl Upstream for Echo {
     async fn open(&self, client: TcpStream, _: u16) -> io::Result<(&'static str, OpenConnection)> {
-        let (server, accepted) = socket_pair().await;
+        let (server, accepted) = socket_pair().await?;
         let (mut reader, mut writer) = accepted.into_split();
         tokio::spawn(async move { copy(&mut reader, &mut writer).await });
         Ok(("echo", OpenConnection::plain(client, server, Box::new(Self))))
@@ -43,12 +41,6 @@ impl ProxyHooks for Echo {
     }
 }
 
-async fn socket_pair() -> (TcpStream, TcpStream) {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a port");
-    let client = TcpStream::connect(listener.local_addr().expect("an address")).await;
-    (client.expect("connected"), listener.accept().await.expect("accepted").0)
-}
-
 /// A proxy that resets a connection at the byte `!`.
 fn proxy() -> Arc<StoreProxy> {
     let on_frame: StoreHook = Box::new(|_, frame, _| {
@@ -59,7 +51,7 @@ fn proxy() -> Arc<StoreProxy> {
 }
 
 async fn connect(proxy: &Arc<StoreProxy>, worker: Option<&str>) -> TcpStream {
-    let (client, accepted) = socket_pair().await;
+    let (client, accepted) = socket_pair().await.expect("connected");
     let owner = worker.map(|name| SocketOwner::tagged(name.to_owned()));
     let proxy = Arc::clone(proxy);
     tokio::spawn(async move { proxy.serve(accepted, owner, &Echo, 0).await });

@@ -1,6 +1,7 @@
 //! Tests the exchanges that are found in unknown traffic.
 
 use super::*;
+use crate::servers::stores::capture;
 use crate::wire::ConnectionParser;
 use crate::wire::Direction::{ToServer, ToWorker};
 
@@ -26,13 +27,9 @@ fn play(parser: &mut ConnectionParser, reads: &[(Direction, &[u8])]) -> Vec<Stri
 /// The capture is of PyMongo, and also has a `ping` and an `endSessions`.
 #[test]
 fn the_commands_of_mongodb_are_exchanges() {
-    let capture =
-        std::fs::read_to_string("fixtures/testdata/wire/stores/tcp-mongodb.wire").expect("a file");
     let mut parser = parser();
     let mut operations = Vec::new();
-    for line in capture.lines() {
-        let direction = if line.starts_with('>') { ToServer } else { ToWorker };
-        let bytes = hex::decode(&line[1..]).expect("hexadecimal");
+    for (direction, bytes) in capture("tcp-mongodb") {
         operations.extend(play(&mut parser, &[(direction, &bytes)]));
     }
     let commands = ["Read find e-0007", "Call insert e-0007", "Call update", "Call insert e-0008"];

@@ -1,6 +1,7 @@
 //! The captures are of real drivers with MySQL 9.6 and MariaDB 10.11, without their TLS layer.
 
 use super::*;
+use crate::servers::stores::capture;
 use crate::servers::stores::mysql::{MYSQL, errors};
 use crate::wire::ConnectionParser;
 use crate::wire::operation::{InterceptedFrame, Side};
@@ -14,17 +15,6 @@ const LOCK_TIMEOUT: &[u8] = b"\xff\xb5\x04#HY000Lock wait timeout";
 struct Connection {
     parser: ConnectionParser,
     writes: Arc<WriteCounts>,
-}
-
-fn capture(name: &str) -> Vec<(Direction, Vec<u8>)> {
-    let path =
-        format!("{}/fixtures/testdata/wire/stores/mysql-{name}.wire", env!("CARGO_MANIFEST_DIR"));
-    let decode = |line: &str| {
-        let direction =
-            if line.starts_with('>') { Direction::ToServer } else { Direction::ToWorker };
-        (direction, hex::decode(&line[1..]).expect("hexadecimal"))
-    };
-    std::fs::read_to_string(path).expect("a capture").lines().map(decode).collect()
 }
 
 fn ok(rows: u8, status: u8) -> [u8; 7] {
@@ -54,7 +44,7 @@ impl Connection {
 
     fn logged_in() -> Self {
         let mut connection = Self::new();
-        connection.replay(&capture("go")[..2], usize::MAX);
+        connection.replay(&capture("mysql-go")[..2], usize::MAX);
         connection.respond(&[&ok(0, IDLE)]);
         connection
     }
@@ -110,7 +100,7 @@ fn the_same_work_has_the_same_operations_with_every_driver() {
                     Error(23000), RolledBack, Read seen 1, Write seen 1, Commit seen 1, \
                     Write seen 2, Commit seen 2, INSERT seen";
     for driver in DRIVERS {
-        let reads = capture(driver);
+        let reads = capture(&format!("mysql-{driver}"));
         assert!((MYSQL.recognises)(reads[0].0, &reads[0].1), "{driver}");
         for read_size in [1, usize::MAX] {
             let mut connection = Connection::new();
@@ -126,7 +116,7 @@ fn the_same_work_has_the_same_operations_with_every_driver() {
 
 #[test]
 fn each_statement_of_a_query_gets_its_own_result() {
-    let frames = Connection::new().replay(&capture("multi-statements"), usize::MAX);
+    let frames = Connection::new().replay(&capture("mysql-multi-statements"), usize::MAX);
     let expected = "Write book 1, Write totals 1, Commit book 1, \
                     Write seen 2, Commit seen 2, INSERT seen, Error(23000), \
                     Write seen, Commit seen, LOAD seen";

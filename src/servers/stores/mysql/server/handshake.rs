@@ -167,15 +167,9 @@ impl ServerCertVerifier for AnyCertificate {
 
 #[cfg(test)]
 mod tests {
-    use tokio::net::TcpListener;
 
     use super::*;
-
-    async fn socket_pair() -> Result<(TcpStream, TcpStream)> {
-        let listener = TcpListener::bind("127.0.0.1:0").await?;
-        let near = TcpStream::connect(listener.local_addr()?).await?;
-        Ok((near, listener.accept().await?.0))
-    }
+    use crate::servers::proxy::transport::socket_pair;
 
     #[test]
     fn the_nonce_has_two_parts() {

@@ -1,6 +1,7 @@
 //! The captures are of redis-py (RESP2), ioredis and go-redis (RESP3) with Valkey 9.1.
 
 use super::*;
+use crate::servers::stores::capture;
 use crate::servers::stores::redis::REDIS;
 use crate::wire::ConnectionParser;
 use crate::wire::Direction::{ToServer, ToWorker};
@@ -29,16 +30,6 @@ impl Connection {
     }
 }
 
-fn capture(client: &str) -> Vec<(Direction, Vec<u8>)> {
-    let path =
-        format!("{}/fixtures/testdata/wire/stores/redis-{client}.wire", env!("CARGO_MANIFEST_DIR"));
-    let decode = |line: &str| {
-        let direction = if line.starts_with('>') { ToServer } else { ToWorker };
-        (direction, hex::decode(&line[1..]).expect("hexadecimal"))
-    };
-    std::fs::read_to_string(path).expect("a capture").lines().map(decode).collect()
-}
-
 /// The reads, commits, changes and setbacks that the responses report.
 fn outcomes(frames: &[InterceptedFrame]) -> String {
     let mut lines = Vec::new();
@@ -60,11 +51,11 @@ fn all_clients_have_the_same_operations_however_their_traffic_is_split() {
         Commit db2.seen:* 2, SET, INCRBY, Commit db2.seen:* 3, Commit db2.order:* 4, HSET, \
         Read db2.order:* 4";
     for client in ["py", "ioredis", "go"] {
-        assert!((REDIS.recognises)(ToServer, &capture(client)[0].1));
+        assert!((REDIS.recognises)(ToServer, &capture(&format!("redis-{client}"))[0].1));
         for size in [1, 7, usize::MAX] {
             let mut connection = Connection::new();
             let mut frames = Vec::new();
-            for (direction, bytes) in capture(client) {
+            for (direction, bytes) in capture(&format!("redis-{client}")) {
                 frames.extend(bytes.chunks(size).flat_map(|part| connection.read(direction, part)));
             }
             assert_eq!(outcomes(&frames), expected, "{client}");
