@@ -143,9 +143,5 @@ fn harmful_windows(rows: &[CrashRow]) -> Vec<CrashWindow> {
 pub(super) fn has_redelivery(history: &History) -> bool {
     let mut received = HashSet::new();
     history.failpoint_hits(Failpoint::Received).any(|hit| !received.insert(&hit.event))
-        || has_redelivery_to_service(history)
-}
-
-fn has_redelivery_to_service(history: &History) -> bool {
-    count_proxied_deliveries(history).values().any(|deliveries| *deliveries > 1)
+        || count_proxied_deliveries(history).values().any(|deliveries| *deliveries > 1)
 }

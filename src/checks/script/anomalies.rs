@@ -10,7 +10,6 @@ use super::trace::{Message, SECOND, Trace};
 use super::{Setup, apply_promises};
 use crate::checks::spec::script::{Action, Script};
 use crate::evidence::History;
-use crate::evidence::event::Event;
 use crate::evidence::event::script::ScriptRecord;
 use crate::names::BrokerKind;
 use crate::wire::catalog;
@@ -56,8 +55,8 @@ impl Diagnosis {
 
 fn broker_errors(broker: BrokerKind, history: &History) -> BTreeMap<Anomaly, String> {
     let mut examples = BTreeMap::new();
-    for event in history.events() {
-        let Event::Script(ScriptRecord::Traffic { errors, .. }) = event else { continue };
+    for record in history.script_records() {
+        let ScriptRecord::Traffic { errors, .. } = record else { continue };
         for (method, code) in errors {
             if let Some(name) = catalog::abnormal_error(broker, *code) {
                 let example = format!("the broker responded to {method} with {name}");

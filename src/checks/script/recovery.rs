@@ -9,7 +9,6 @@ use super::periods::FOREVER;
 use super::symptom::{Results, SymptomKind as Kind};
 use super::trace::{Call, Message, SECOND, Trace};
 use crate::checks::spec::script::{Action, Shape};
-use crate::evidence::event::Event;
 use crate::evidence::event::script::{FrameKind, ScriptRecord};
 use crate::names::{BrokerKind, CallOutcome};
 
@@ -59,8 +58,8 @@ fn has_only_other_requests(trace: &Trace<'_>) -> bool {
         BrokerKind::Kafka => "Produce",
         BrokerKind::Pulsar => "Send",
     };
-    trace.history.events().any(|event| match event {
-        Event::Script(ScriptRecord::Traffic { requests, .. }) => {
+    trace.history.script_records().any(|record| match record {
+        ScriptRecord::Traffic { requests, .. } => {
             !requests.is_empty() && !requests.contains_key(publish)
         }
         _ => false,

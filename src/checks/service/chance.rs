@@ -10,7 +10,7 @@ use super::comparison::Comparison;
 use super::diff::Difference;
 use super::mask::ColumnMask;
 use super::rules::Ruling;
-use super::{Histories, StateSpec, recorded_tables, rows, unfinished_reason};
+use super::{Histories, StateSpec, is_finished, recorded_tables, rows};
 use crate::checks::completion::limits::SERIAL_RUNS;
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, events_in};
@@ -64,7 +64,7 @@ impl StateSpec {
     /// Takes a repetition of the second reference. A table with other numbers of rows or writes
     /// shows nothing, because that run may have lost or repeated an event itself.
     pub(crate) fn learn_random_columns(&mut self, further: &History, references: [&History; 2]) {
-        if unfinished_reason(further, SettingNames::KEYS).is_some() {
+        if !is_finished(further) {
             return;
         }
         for table in recorded_tables(further).filter(|table| table.writes > 0) {

@@ -11,7 +11,7 @@ use super::changes::RowChange;
 use super::mask::ColumnMask;
 use super::times::{RunPeriod, TimedValue, keep_only_times};
 use super::versions::version_among;
-use super::{StateSpec, data_keys, recorded_tables, rows, text_shapes, unfinished_reason};
+use super::{StateSpec, data_keys, is_finished, recorded_tables, rows, text_shapes};
 use crate::checks::finding::MAX_LISTED;
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind, TextShapes};
@@ -19,7 +19,6 @@ use crate::evidence::secrets::{
     MASK, TIME_MARK, conceals_imported_text, digest, digests_in, is_generated, is_secret_name,
     show_column,
 };
-use crate::names::setting_names::SettingNames;
 
 /// The values behind digests. They exist only in the runner's memory.
 pub(crate) type Originals = BTreeMap<String, Original>;
@@ -109,7 +108,6 @@ impl Disclosure<'_> {
     pub(crate) fn needed_values(&self, table: &Table) -> BTreeMap<String, String> {
         let mut versions = self.spec.versions_of(table, self.references);
         let is_written = versions.iter().any(|version| version.writes > 0);
-        let is_finished = |run: &History| unfinished_reason(run, SettingNames::KEYS).is_none();
         if !is_written || self.spec.ignores(table) || !self.references.into_iter().all(is_finished)
         {
             return BTreeMap::new();

@@ -1,14 +1,13 @@
 //! Judges the `expect` queries of a run. Each must return no rows.
 
 use super::dead_letters::{dlq_events, redriven_events};
-use super::{StateSpec, recorded_tables, unfinished_reason};
+use super::{StateSpec, is_finished, recorded_tables};
 use crate::checks::Finding;
 use crate::checks::finding::{Tally, format_count};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::query::QueryResult;
 use crate::names::EvidenceSource;
-use crate::names::setting_names::SettingNames;
 use crate::wire::postgres::text::split_statements;
 
 /// The name of the finding.
@@ -97,7 +96,7 @@ pub(crate) fn examine(spec: &StateSpec, history: &History) -> Option<Finding> {
 }
 
 fn is_complete(spec: &StateSpec, history: &History) -> bool {
-    unfinished_reason(history, SettingNames::KEYS).is_none()
+    is_finished(history)
         && !spec.rests_at_bad_message(history)
         // What a fault-free run dead-letters is part of the service's usual result.
         && (spec.is_serial || !awaits_redrive(spec, history))

@@ -277,6 +277,10 @@ pub(crate) fn has_copied_output(history: &History) -> bool {
     recorded_tables(history).any(|table| diff::always_has_copies([table, table]))
 }
 
+fn is_finished(history: &History) -> bool {
+    unfinished_reason(history, SettingNames::KEYS).is_none()
+}
+
 /// Why the recorded state is not final.
 fn unfinished_reason(history: &History, names: SettingNames) -> Option<Incomparable> {
     let timeout = history.events().find_map(|event| match event {

@@ -23,13 +23,9 @@ fn history(tables: &[Table]) -> History {
 }
 
 /// The broker promises no order.
-fn examine(spec: &StateSpec, run: &[Table], reference: &[Table]) -> Finding {
+fn compare(spec: &StateSpec, run: &[Table], reference: &[Table]) -> Finding {
     let reference = history(reference);
     spec.compare(&history(run), [&reference; 2], false, SettingNames::FLAGS).0
-}
-
-fn compare(spec: &StateSpec, run: &[Table], reference: &[Table]) -> Finding {
-    examine(spec, run, reference)
 }
 
 fn control(run: &[Table], reference: &[Table]) -> Finding {
@@ -78,7 +74,7 @@ fn each_source_must_notice_the_withheld_event_or_be_unaffected_by_it() {
     ] {
         let run = [table("t", WITHOUT_SEVENTH), in_control];
         let spec = StateSpec { withheld: Some(7), ..StateSpec::default() };
-        let finding = examine(&spec, &run, &[table("t", BOTH), in_reference]);
+        let finding = compare(&spec, &run, &[table("t", BOTH), in_reference]);
         assert_eq!(finding.result, result, "{finding:?}");
         assert_eq!(finding.caveats.first().map(ToString::to_string), caveat, "{finding:?}");
     }

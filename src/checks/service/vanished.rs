@@ -4,10 +4,9 @@
 use std::collections::BTreeSet;
 
 use super::bad_message::{acknowledged_events, events_with_effects};
-use super::{EventAttribution, Histories, StateSpec, recorded_tables, unfinished_reason};
+use super::{EventAttribution, Histories, StateSpec, is_finished, recorded_tables};
 use crate::checks::{Finding, format_count};
 use crate::evidence::event::table::{Table, TableKind, events_in};
-use crate::names::setting_names::SettingNames;
 
 impl StateSpec {
     /// `None` if no event has vanished.
@@ -25,7 +24,7 @@ impl StateSpec {
         let with_rows = events_in(tables);
         let mut lost = BTreeSet::new();
         for history in histories.all() {
-            if unfinished_reason(history, SettingNames::KEYS).is_none() {
+            if is_finished(history) {
                 let without_effect = &acknowledged_events(history) - &events_with_effects(history);
                 lost.extend(without_effect.into_iter().filter(|event| with_rows.contains(event)));
             }

@@ -27,7 +27,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use self::noise::State;
-use super::{recorded_tables, unfinished_reason};
+use super::{is_finished, recorded_tables};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::checkpoint::Checkpoint;
@@ -35,7 +35,6 @@ use crate::evidence::hashing::sha256_of;
 use crate::evidence::source::HistorySource;
 use crate::names::event_id::ordinal_of;
 use crate::names::identity::Suffix;
-use crate::names::setting_names::SettingNames;
 use crate::names::{Cause, Operation};
 
 /// The order in which a service gets its events.
@@ -186,10 +185,6 @@ fn has_runner_error(history: &History) -> bool {
     history.global_events().any(|event| {
         matches!(event, Event::Trouble { cause: Cause::Environment | Cause::RunnerError, .. })
     })
-}
-
-fn is_finished(history: &History) -> bool {
-    unfinished_reason(history, SettingNames::KEYS).is_none()
 }
 
 fn has_followed_schedule(history: &History) -> bool {

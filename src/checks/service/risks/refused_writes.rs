@@ -6,13 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Assessment, Evidence};
 use crate::checks::service::bad_message::{acknowledged_events, events_with_effects};
-use crate::checks::service::unfinished_reason;
+use crate::checks::service::is_finished;
 use crate::checks::service::warnings::{Refusal, is_refusal};
 use crate::evidence::History;
 use crate::evidence::event::trace::{RequestTarget, TracedAction, TracedRequest};
 use crate::evidence::event::{Event, Record};
 use crate::names::EventSet;
-use crate::names::setting_names::SettingNames;
 
 /// The refusals of one event.
 struct Refused {
@@ -25,7 +24,7 @@ struct Refused {
 /// One observation for each table or endpoint. The history must be that of a serial run.
 pub(crate) fn assess(history: &History) -> Vec<Assessment> {
     let refused_events = refusals_by_event(history);
-    if refused_events.is_empty() || unfinished_reason(history, SettingNames::KEYS).is_some() {
+    if refused_events.is_empty() || !is_finished(history) {
         return Vec::new();
     }
     let acknowledged = &acknowledged_events(history) & &history.event_ids(EventSet::Healthy);

@@ -5,12 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Assessment, Evidence};
 use crate::checks::service::bad_message::{acknowledged_events, events_with_effects};
-use crate::checks::service::{footprints, recorded_tables, unfinished_reason, warnings};
+use crate::checks::service::{footprints, is_finished, recorded_tables, warnings};
 use crate::evidence::History;
 use crate::evidence::event::table::events_in;
 use crate::evidence::event::trace::{TracedAction, TracedStep};
 use crate::names::EventSet;
-use crate::names::setting_names::SettingNames;
 
 /// The events that a serial run has skipped, apart from those of the risk `refused-write`.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -25,7 +24,7 @@ impl SkippedEvents {
     /// `are_alike` is whether all events come from one template. A missing id then shows a skipped
     /// event even if it did not run alone. `refusals` are the assessments of `refused-write`.
     pub(crate) fn of(history: &History, are_alike: bool, refusals: &[Assessment]) -> Self {
-        if unfinished_reason(history, SettingNames::KEYS).is_some() {
+        if !is_finished(history) {
             return Self::default();
         }
         let valid = history.event_ids(EventSet::Healthy);
