@@ -151,6 +151,16 @@ where
     }
 }
 
+/// Waits for a condition that needs no request, and whose timeout is no error.
+pub(crate) async fn is_met_by(
+    deadline: impl Into<Deadline>,
+    interval: Duration,
+    is_met: impl Fn() -> bool,
+) -> bool {
+    let poll = || std::future::ready(PollOutcome::when(is_met(), String::new));
+    until("a condition", deadline, interval, poll).await.is_ok()
+}
+
 /// Sleeps for a fault that has a duration, or before a retry. To wait for a condition, use `until`.
 pub(crate) async fn sleep_until(end: Instant) {
     tokio::time::sleep_until(end.into()).await;

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use crate::host::containers::cleanup;
 use crate::host::env::run_lock::{is_unlocked, lock_path};
-use crate::host::wait::{self, PollOutcome};
+use crate::host::wait;
 
 /// The `argv[0]` that makes the executable act as a reaper.
 const NAME: &str = "ackproof-reaper";
@@ -62,16 +62,10 @@ pub(crate) fn run_if_reaper() -> Option<bool> {
 }
 
 async fn reap(run: &str) -> bool {
-    if !wait_for_release(|| is_unlocked(&lock_path(run))).await {
+    let deadline = Instant::now() + RELEASE_TIMEOUT;
+    let is_released = || is_unlocked(&lock_path(run));
+    if !wait::is_met_by(deadline, Duration::from_millis(10), is_released).await {
         return false;
     }
     cleanup::remove_killed_run(run).await
-}
-
-async fn wait_for_release(condition: impl Fn() -> bool) -> bool {
-    let poll = || async {
-        if condition() { PollOutcome::Done(()) } else { PollOutcome::NotYet("held".into()) }
-    };
-    let deadline = Instant::now() + RELEASE_TIMEOUT;
-    wait::until("a lock", deadline, Duration::from_millis(10), poll).await.is_ok()
 }

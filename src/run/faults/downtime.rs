@@ -8,7 +8,7 @@ use super::target::{ProbeError, ServerControl};
 use crate::checks::spec::restart::ShutdownMode;
 use crate::evidence::event::{ContainerState, FaultStage};
 use crate::host::env::EnvError;
-use crate::host::wait::{self, PollOutcome};
+use crate::host::wait;
 
 /// The time for a server to become ready again, unless its boot deadline is longer. It does not
 /// depend on the unit's deadline, because later units need the same server.
@@ -99,19 +99,11 @@ pub(crate) async fn record_version(
 
 /// Waits until the proxy holds the frame that triggers an outage.
 pub(super) async fn reaches_frame(injection: Injection<'_>) -> bool {
-    let condition = format!("the frame that triggers fault {}", injection.id);
-    let held = injection.wait_for(&condition, || async {
-        PollOutcome::when(injection.unit.is_frame_held(injection.id), || "no matching frame")
-    });
-    held.await.is_ok()
+    injection.is_met(|| injection.unit.is_frame_held(injection.id)).await
 }
 
 /// Holds that frame until the server is down.
 pub(super) async fn hold_frame(injection: Injection<'_>) {
-    let condition = format!("fault {} to take the server down", injection.id);
-    let released = injection.wait_for(&condition, || async {
-        PollOutcome::when(!injection.unit.is_frame_held(injection.id), || "the server is still up")
-    });
     // After a timeout, the history has no receipt of an outage.
-    let _ = released.await;
+    injection.is_met(|| !injection.unit.is_frame_held(injection.id)).await;
 }

@@ -180,13 +180,11 @@ impl Processes for UnitContext {
                 && worker.process >= next
                 && self.progress().is_ready(&worker.process)
         };
-        let condition = format!("{next} to be ready");
-        let _ = wait::until(&condition, self.deadline(), LOCAL_POLL_INTERVAL, || async {
-            let is_over = self.started_processes().iter().any(is_ready_successor)
-                || self.progress().halt_reason().is_some();
-            PollOutcome::when(is_over, || "the worker has not subscribed")
-        })
-        .await;
+        let is_over = || {
+            self.started_processes().iter().any(is_ready_successor)
+                || self.progress().halt_reason().is_some()
+        };
+        wait::is_met_by(self.deadline(), LOCAL_POLL_INTERVAL, is_over).await;
         Ok(())
     }
 

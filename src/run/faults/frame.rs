@@ -11,7 +11,6 @@ use crate::checks::spec::cut::ServerRole;
 pub(crate) use crate::checks::spec::frame::{AfterFrame, FrameAction, FrameSpec};
 use crate::evidence::event::{ProbeTiming, Process};
 use crate::host::env::EnvError;
-use crate::host::wait::PollOutcome;
 use crate::names::event_id::event_id;
 
 #[async_trait]
@@ -102,15 +101,8 @@ async fn wait_for_reports(injection: Injection<'_>, process: &Process, events: &
     if !is_consumer {
         return;
     }
-    let condition = format!("the worker to report its events for fault {}", injection.id);
-    let reported = injection.wait_for(&condition, || async {
-        match events.iter().find(|event| !unit.has_received(process, event)) {
-            Some(event) => PollOutcome::NotYet(format!("{event} has not been reported")),
-            None => PollOutcome::Done(()),
-        }
-    });
     // After a timeout, the probes record what is known.
-    let _ = reported.await;
+    injection.is_met(|| events.iter().all(|event| unit.has_received(process, event))).await;
 }
 
 #[cfg(test)]

@@ -119,31 +119,31 @@ impl<'a> Injection<'a> {
         wait::until(condition, self.unit.deadline(), POLL_INTERVAL, poll).await
     }
 
+    /// Like [`Self::wait_for`], if the condition needs no request and a timeout is no error.
+    pub(crate) async fn is_met(self, condition: impl Fn() -> bool) -> bool {
+        wait::is_met_by(self.unit.deadline(), POLL_INTERVAL, condition).await
+    }
+
     /// Gives the unit's processes this much time on a CPU, and lets them finish what they are
     /// computing, unless `is_over` ends the wait. Returns false if they stay busy or starved.
     pub(crate) async fn let_run(self, duration: Duration, is_over: impl Fn() -> bool) -> bool {
         let started = Instant::now();
         let starved_before = self.unit.starved_for();
         let deadline = started + duration + MAX_OVERRUN;
-        let has_run = wait::until("a fault's duration", deadline, RUN_POLL_INTERVAL, || async {
+        let has_run = wait::is_met_by(deadline, RUN_POLL_INTERVAL, || {
             // The fault's duration is not a stall.
             self.unit.deadline().note_progress();
             let starved = self.unit.starved_for().saturating_sub(starved_before);
             let is_at_rest = started.elapsed() >= duration + starved && !self.unit.is_computing();
-            PollOutcome::when(duration.is_zero() || is_at_rest || is_over(), String::new)
+            duration.is_zero() || is_at_rest || is_over()
         });
-        has_run.await.is_ok()
+        has_run.await
     }
 
     /// Waits for the midpoint of the current phase. Without it, the fault stays unconfirmed.
     pub(crate) async fn reaches_midpoint(self) -> bool {
         let midpoint = self.unit.phase_midpoint(self.unit.events_reached());
-        let condition = format!("the phase midpoint that triggers fault {}", self.id);
-        let reached = self.wait_for(&condition, || async {
-            let events = self.unit.events_reached();
-            PollOutcome::when(events >= midpoint, || format!("{events} of {midpoint} events"))
-        });
-        reached.await.is_ok()
+        self.is_met(|| self.unit.events_reached() >= midpoint).await
     }
 }
 

@@ -12,7 +12,6 @@ use crate::checks::spec::cut::{NetworkFault, ServerRole};
 use crate::checks::spec::interaction::{Action, InteractionFault};
 use crate::evidence::event::{ProbeTiming, Process};
 use crate::host::env::EnvError;
-use crate::host::wait::PollOutcome;
 use crate::names::event_id::event_id;
 use crate::names::interaction::{Dependency, Operation};
 
@@ -91,9 +90,7 @@ impl ActiveFault<'_> {
     async fn confirm_failure(&self) -> bool {
         let Injection { id, unit } = self.injection;
         let has_failed = || unit.failed_requests(id) > 0;
-        let is_over =
-            || async { PollOutcome::when(has_failed() || self.has_exited(), String::new) };
-        let _ = self.injection.wait_for("the request to fail", is_over).await;
+        self.injection.is_met(|| has_failed() || self.has_exited()).await;
         if !has_failed() {
             let reason = String::from("the client did not get the error");
             self.injection.record_action("error", Err(reason));
@@ -154,10 +151,7 @@ impl ActiveFault<'_> {
             let was_refused = || unit.traffic(server).met > refused_before;
             // A service that connects on demand needs an event first.
             self.continue_traffic().await;
-            let has_tried = || async {
-                PollOutcome::when(was_refused() || unit.has_exited(&successor), String::new)
-            };
-            let _ = injection.wait_for("a refused connection", has_tried).await;
+            injection.is_met(|| was_refused() || unit.has_exited(&successor)).await;
             let since = Instant::now();
             injection.let_run(duration, || unit.has_exited(&successor)).await;
             unit.heal(server, Some(&successor));

@@ -88,9 +88,9 @@ impl ActiveOutage<'_> {
 
     /// A service that retries without a pause never rests, so only the clock counts.
     async fn wait_at_most(&self, time: Duration, is_over: impl Fn() -> bool) {
-        let _ = wait::until("an exit", Instant::now() + time, ACK_POLL_INTERVAL, || async {
+        wait::is_met_by(Instant::now() + time, ACK_POLL_INTERVAL, || {
             self.injection.unit.deadline().note_progress();
-            PollOutcome::when(is_over(), String::new)
+            is_over()
         })
         .await;
     }

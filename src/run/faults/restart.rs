@@ -12,7 +12,7 @@ use super::target::Target;
 use crate::checks::spec::restart::{RestartSpec, RestartTarget, ShutdownMode};
 use crate::evidence::event::{FaultStage, Process};
 use crate::host::env::EnvError;
-use crate::host::wait::{self, PollOutcome};
+use crate::host::wait;
 
 /// Longer than `replica.fetch.wait.max.ms` (500 ms). After this time, a paused follower has no open
 /// fetch that could still replicate a message.
@@ -106,15 +106,9 @@ impl RestartSpec {
         }
         let Some(alone_for) = self.alone_for else { return Ok(injection.reaches_midpoint().await) };
         let deadline = Instant::now() + injection.duration(alone_for)?;
-        let condition = format!("the broker to acknowledge every publish before fault {}", self.id);
+        let is_published = || injection.unit.events_reached() >= injection.unit.workload_events();
         // A leader that needs its followers acknowledges nothing, and goes down at the deadline.
-        let _ = wait::until(&condition, deadline, POLL_INTERVAL, || async {
-            let events = injection.unit.events_reached();
-            PollOutcome::when(events >= injection.unit.workload_events(), || {
-                format!("{events} events")
-            })
-        })
-        .await;
+        wait::is_met_by(deadline, POLL_INTERVAL, is_published).await;
         Ok(true)
     }
 }

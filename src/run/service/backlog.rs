@@ -7,12 +7,11 @@ use crate::checks::completion::limits::{CRASH_LOOP_EXITS, FETCH_TIMEOUT, SHORT_R
 use crate::checks::spec::cut::{NetworkFault, ServerRole};
 use crate::evidence::event::Process;
 use crate::host::env::EnvError;
-use crate::host::wait::{self, PollOutcome};
+use crate::host::wait::{self, PollOutcome, is_met_by};
 use crate::names::{BrokerKind, Cause, Role};
 use crate::run::faults::target::{Proxy, Target};
 use crate::run::unit::context::{LOCAL_POLL_INTERVAL, UnitContext, abort};
 use crate::run::unit::subject::start_worker;
-use crate::run::unit::waiting::is_met_by;
 
 /// Runs the producers among `workers` while no message is delivered, and removes them.
 pub(super) async fn build_up(

@@ -11,14 +11,13 @@ use crate::checks::spec::frame::FrameAction;
 use crate::checks::spec::interaction::Action;
 use crate::evidence::event::{Event, Process};
 use crate::host::env::EnvError;
-use crate::host::wait::{self, Deadline, PollOutcome};
+use crate::host::wait::{self, Deadline, PollOutcome, is_met_by};
 use crate::names::{BrokerKind, Role, TopicRole};
 use crate::run::faults::target::{Outcome, Processes, Progress, Proxy, Target};
 use crate::run::unit::context::UnitContext;
 use crate::run::unit::progress::UnitProgress;
 use crate::run::unit::subject::start_process;
 use crate::run::unit::supervisor_state::SupervisorState;
-use crate::run::unit::waiting::is_met_by;
 use crate::servers::brokers::kafka::members;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -11,7 +11,7 @@ use crate::checks::spec::FaultSpec;
 use crate::checks::spec::rolling_restart::RollingRestartSpec;
 use crate::evidence::event::{Exit, Process};
 use crate::host::env::EnvError;
-use crate::host::wait::{self, PollOutcome};
+use crate::host::wait;
 use crate::run::faults::injection::Injection;
 use crate::run::faults::target::Processes;
 use crate::run::faults::triggers::check_injection;
@@ -44,10 +44,7 @@ async fn inject(
     share: u32,
 ) -> Result<(), EnvError> {
     let injection = Injection::new(&spec.id, context);
-    let has_begun = || async {
-        PollOutcome::when(context.progress().events_received() > 0, || "no event was delivered")
-    };
-    if injection.wait_for("the first delivery", has_begun).await.is_err() {
+    if !injection.is_met(|| context.progress().events_received() > 0).await {
         return Ok(());
     }
     context.progress().mark_triggered(&spec.id);

@@ -339,12 +339,9 @@ impl UnitContext {
 
     /// Waits until a process can be signalled. It can send frames before its start has returned.
     pub(crate) async fn wait_until_registered(&self, process: &Process) {
-        let condition = "the start of a program";
+        let is_registered = || self.started_process(process).is_some();
         // After a timeout, the fault reports that it cannot signal the process.
-        let _ = wait::until(condition, self.deadline.clone(), LOCAL_POLL_INTERVAL, || async {
-            PollOutcome::when(self.started_process(process).is_some(), String::new)
-        })
-        .await;
+        wait::is_met_by(self.deadline.clone(), LOCAL_POLL_INTERVAL, is_registered).await;
     }
 
     /// Waits until a process has been reaped.

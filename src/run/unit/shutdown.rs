@@ -112,11 +112,7 @@ async fn count_writes(context: &UnitContext) -> u64 {
 
 /// A worker that was started by a launcher exits after that launcher.
 async fn children_exit_by(worker: &LiveWorker, deadline: Instant) -> bool {
-    let poll = || async {
-        let running = worker.process_tree().len();
-        PollOutcome::when(running == 0, || format!("{running} still running"))
-    };
-    wait::until("the worker's child processes to exit", deadline, POLL_INTERVAL, poll).await.is_ok()
+    wait::is_met_by(deadline, POLL_INTERVAL, || worker.process_tree().is_empty()).await
 }
 
 pub(crate) async fn wait_for_connections_to_close(

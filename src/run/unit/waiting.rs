@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use super::context::{UnitContext, abort};
 use crate::evidence::event::{Event, Process};
 use crate::host::env::EnvError;
-use crate::host::wait::{self, Deadline, PollOutcome};
+use crate::host::wait::{self, PollOutcome};
 use crate::names::{Cause, TopicRole};
 use crate::servers::brokers::BrokerError;
 use crate::suite::definition::model::PhaseEndCondition;
@@ -60,16 +60,6 @@ pub(crate) async fn record_wait<F: Future<Output = PollOutcome<()>>>(
         }
     };
     context.recorder.record(Event::Waited { what: label, waited_us, met, last_seen });
-}
-
-/// Waits for a condition that needs no request, and whose timeout is no error.
-pub(crate) async fn is_met_by(
-    deadline: impl Into<Deadline>,
-    interval: Duration,
-    is_met: impl Fn() -> bool,
-) -> bool {
-    let poll = || std::future::ready(PollOutcome::when(is_met(), String::new));
-    wait::until("a condition", deadline, interval, poll).await.is_ok()
 }
 
 /// Waits for work after the last phase. A halt ends the wait with an error.

@@ -2,10 +2,10 @@
 
 use crate::checks::completion::rules::start_up;
 use crate::host::process::sockets::Transport;
+use crate::host::wait::is_met_by;
 use crate::names::Role;
 use crate::run::service::{compose, note_ready, topics};
 use crate::run::unit::context::UnitContext;
-use crate::run::unit::waiting::is_met_by;
 
 /// Removes the services from `workers`. Each comes in a later stage than its `depends_on`.
 pub(crate) fn take_stages(context: &UnitContext, workers: &mut Vec<String>) -> Vec<Vec<String>> {

@@ -5,7 +5,7 @@
 use super::gate_of;
 use crate::checks::service::races::Schedule;
 use crate::evidence::event::Process;
-use crate::host::wait::{self, PollOutcome};
+use crate::host::wait;
 use crate::names::event_id::event_id;
 use crate::names::interaction::Operation;
 use crate::run::service::statements;
@@ -92,7 +92,7 @@ pub(crate) fn on_subscribe(
 }
 
 pub(crate) async fn wait_for_release(context: &UnitContext, process: &Process) {
-    let is_open = || async { PollOutcome::when(!gate_of(context).blocks(process), String::new) };
+    let is_open = || !gate_of(context).blocks(process);
     // After a timeout the step has no checkpoint, which prevents a verdict.
-    let _ = wait::until("the gate", context.deadline.clone(), LOCAL_POLL_INTERVAL, is_open).await;
+    wait::is_met_by(context.deadline.clone(), LOCAL_POLL_INTERVAL, is_open).await;
 }

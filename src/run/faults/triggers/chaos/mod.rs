@@ -20,7 +20,7 @@ use crate::checks::spec::chaos::{ChaosSpec, Step, StepKind};
 use crate::checks::spec::duration::DurationSpec;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
-use crate::host::wait::{self, PollOutcome};
+use crate::host::wait;
 use crate::names::{Cause, EventSet, Role};
 use crate::plan::Unit;
 use crate::run::faults::target::Progress;
@@ -114,8 +114,7 @@ fn to_duration(time: Option<DurationSpec>) -> Option<Duration> {
 
 /// Waits for a condition. The caller or the verdict deals with one that stays unmet.
 async fn wait_at_most(timeout: Duration, is_met: impl Fn() -> bool) {
-    let poll = || std::future::ready(PollOutcome::when(is_met(), String::new));
-    let _ = wait::until("a chaos step", Instant::now() + timeout, LOCAL_POLL_INTERVAL, poll).await;
+    wait::is_met_by(Instant::now() + timeout, LOCAL_POLL_INTERVAL, is_met).await;
 }
 
 /// Makes a producer that gets its whole workload at once keep the schedule's pace by itself.

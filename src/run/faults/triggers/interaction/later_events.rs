@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::{POLL_INTERVAL, faults_of};
 use crate::checks::spec::interaction::InteractionFault;
-use crate::host::wait::{self, PollOutcome};
+use crate::host::wait;
 use crate::names::Role;
 use crate::run::service::api::sender;
 use crate::run::unit::context::UnitContext;
@@ -31,14 +31,13 @@ async fn publish_if_idle(context: &UnitContext, fault: &InteractionFault) {
     let is_active = |fault: &InteractionFault| {
         progress.is_triggered(&fault.id) && !progress.is_fault_finished(&fault.id)
     };
-    let deadline = context.deadline.clone();
-    let _ = wait::until("a fault", deadline, context.poll_interval(), || async {
+    let is_over = || {
         let is_idle = (progress.events_received() > 0 || sender::sent_count(context) > 0)
             && !faults_of(&context.unit).any(is_active)
             && subject::of_role(context, Role::Consumer).is_idle();
-        PollOutcome::when(is_idle || progress.is_triggered(&fault.id), String::new)
-    })
-    .await;
+        is_idle || progress.is_triggered(&fault.id)
+    };
+    wait::is_met_by(context.deadline.clone(), context.poll_interval(), is_over).await;
     if !progress.is_triggered(&fault.id) {
         publish_all(context.progress(), fault);
     }
@@ -55,13 +54,10 @@ pub(crate) async fn publish_all_but_last(context: &UnitContext) {
     if context.unit.takes_requests() {
         return sender::wait_until_sent(context, allowed).await;
     }
-    let published =
-        wait::until("later events", context.deadline.clone(), POLL_INTERVAL, || async {
-            let is_confirmed = progress.confirmed_events() >= allowed as usize;
-            PollOutcome::when(is_confirmed || progress.halt_reason().is_some(), String::new)
-        });
+    let is_over =
+        || progress.confirmed_events() >= allowed as usize || progress.halt_reason().is_some();
     // A publish that fails keeps the phase from ending, which reports it.
-    let _ = published.await;
+    wait::is_met_by(context.deadline.clone(), POLL_INTERVAL, is_over).await;
 }
 
 pub(super) fn publish_all(progress: &UnitProgress, fault: &InteractionFault) {

@@ -17,7 +17,7 @@ use crate::checks::spec::FaultSpec;
 use crate::checks::spec::frame::FrameAction;
 use crate::checks::spec::interaction::{Action, InteractionFault};
 use crate::evidence::event::{Event, FaultStage, Process};
-use crate::host::wait::{self, PollOutcome};
+use crate::host::wait;
 use crate::names::event_id::event_id;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::names::{BrokerKind, Role};
@@ -65,9 +65,8 @@ pub(crate) fn is_silent(context: &UnitContext) -> bool {
 /// Delays a poll of the servers while it would show nothing new. Polls take CPU time from the
 /// services, and most units are waiting most of the time.
 pub(crate) async fn wait_for_traffic(context: &UnitContext) {
-    let has_traffic = || async { PollOutcome::when(!is_silent(context), String::new) };
     let end = context.deadline.at().min(Instant::now() + SILENT_POLL_DELAY);
-    let _ = wait::until("a request", end, POLL_INTERVAL, has_traffic).await;
+    wait::is_met_by(end, POLL_INTERVAL, || !is_silent(context)).await;
 }
 
 fn faults_of(unit: &Unit) -> impl Iterator<Item = &InteractionFault> {
@@ -234,14 +233,13 @@ async fn wait_for_release(context: &UnitContext, fault: &InteractionFault, proce
     let is_paced = fault.action == Action::Join && !is_held();
     let deadline =
         if is_paced { (Instant::now() + PACED_WAIT).into() } else { context.deadline.clone() };
-    let released = wait::until("the end of a hold", deadline, POLL_INTERVAL, || async {
-        let waits = is_held()
+    let waits = || {
+        is_held()
             || is_paced
-                && handover::is_rebalancing(context.progress(), context.supervisor(), process);
-        PollOutcome::when(!waits, String::new)
-    });
+                && handover::is_rebalancing(context.progress(), context.supervisor(), process)
+    };
     // The injector records whether its hold was complete.
-    let _ = released.await;
+    wait::is_met_by(deadline, POLL_INTERVAL, || !waits()).await;
 }
 
 fn is_service(context: &UnitContext, process: &Process) -> bool {
