@@ -7,6 +7,8 @@ pub(crate) mod execute;
 pub(crate) mod faults;
 mod script;
 pub(crate) mod service;
+#[cfg(test)]
+pub(crate) mod testdata;
 pub(crate) mod unit;
 pub(crate) mod worker;
 

@@ -260,15 +260,13 @@ mod tests {
     use tempfile::TempDir;
 
     use super::*;
+    use crate::run::testdata;
     use crate::saved;
 
     /// A saved sweep, whose cells share a baseline and two controls. Its first cell passes, and its
     /// third fails.
     fn saved_sweep() -> (TempDir, Plan, LiveVerdicts) {
-        let runs = tempfile::tempdir().expect("a directory");
-        let mut tar = std::process::Command::new("tar");
-        tar.args(["-xzf", "fixtures/testdata/saved-runs/4119861.tar.gz", "-C"]).arg(runs.path());
-        assert!(tar.status().expect("tar runs").success());
+        let runs = testdata::unpack("fixtures/testdata/saved-runs/4119861.tar.gz");
         let out = runs.path().join("sweep");
         let plan = saved::read_plan(&out).expect("a plan");
         let record = saved::read_run_record(&out).expect("a run record");

@@ -73,12 +73,10 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+    use crate::run::testdata;
 
     fn saved_run() -> (tempfile::TempDir, PathBuf) {
-        let runs = tempfile::tempdir().unwrap();
-        let mut tar = std::process::Command::new("tar");
-        tar.args(["-xzf", "fixtures/testdata/saved-runs/4119861.tar.gz", "-C"]).arg(runs.path());
-        assert!(tar.status().unwrap().success());
+        let runs = testdata::unpack("fixtures/testdata/saved-runs/4119861.tar.gz");
         let out = runs.path().join("pass");
         fs::remove_file(out.join("conformance.yaml")).unwrap();
         (runs, out)

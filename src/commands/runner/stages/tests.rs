@@ -12,6 +12,7 @@ use super::*;
 use crate::commands::runner::fail_fast::FirstFailure;
 use crate::commands::runner::serial_runs::SerialRunPlanner;
 use crate::run::execute::NextAction;
+use crate::run::testdata;
 use crate::saved;
 
 const FAULT_RECORDS: [&str; 3] = ["fault", "intercepted", "probe"];
@@ -27,11 +28,7 @@ fn recorded(name: &str, scenario: &str) -> (TempDir, PathBuf, FinishedStages) {
 }
 
 fn unpack(archive: &str, name: &str) -> (TempDir, PathBuf, FinishedStages) {
-    let runs = tempfile::tempdir().unwrap();
-    let mut tar = std::process::Command::new("tar");
-    tar.args(["-xzf", &format!("fixtures/testdata/{archive}.tar.gz")]);
-    tar.arg("-C").arg(runs.path());
-    assert!(tar.status().unwrap().success());
+    let runs = testdata::unpack(format!("fixtures/testdata/{archive}.tar.gz"));
     let out = runs.path().join(name).join("out");
     let plan = saved::read_plan(&out).unwrap();
     let finished = FinishedStages::new(plan, 2, &out, &saved::read_run_record(&out).unwrap());

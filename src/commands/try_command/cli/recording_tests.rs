@@ -9,6 +9,7 @@ use rayon::prelude::*;
 
 use super::tests::parse;
 use crate::commands::generated;
+use crate::run::testdata;
 
 const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/testdata/recordings");
 
@@ -26,10 +27,7 @@ fn replace_suite(definition: &Path, dir: &Path, suite: &str) {
 }
 
 fn assert_same_suite(definition: &Path) {
-    let dir = tempfile::tempdir().expect("a directory");
-    let mut tar = Command::new("tar");
-    tar.arg("-xzf").arg(definition.with_extension("tar.gz")).arg("-C").arg(dir.path());
-    assert!(tar.status().expect("tar runs").success(), "{tar:?} failed");
+    let dir = testdata::unpack(definition.with_extension("tar.gz"));
     let suite_file = fs::read_to_string(dir.path().join("try.yaml")).expect("a suite");
     let (_header, recorded) = suite_file.split_once('\n').expect("a header");
 

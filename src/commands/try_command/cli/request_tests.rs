@@ -20,7 +20,7 @@ fn a_fault_of_the_api_waits_for_the_runs_without_its_request() {
             .find_map(|unit| Some((unit, unit.faults.first()?.as_interaction()?.event?)));
         let (subject, event) = target.expect("a fault at an event");
         let unsent = subject.predecessor_ids().into_iter().map(|id| {
-            let unit = plan.units.iter().find(|unit| unit.id == id).expect("a planned unit");
+            let unit = plan.unit(&id).expect("a planned unit");
             Vec::from_iter(unit.state_check().expect("a check").unsent.clone())
         });
         assert_eq!(Vec::from_iter(unsent), [vec![], vec![], vec![], vec![event], vec![event]]);

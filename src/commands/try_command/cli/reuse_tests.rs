@@ -9,7 +9,7 @@ fn draft(broker: &str, options: &str) -> (Plan, Unit) {
     let dir = tempfile::tempdir().expect("a directory");
     let line = format!("--broker {broker} --message {{event}} {options} -- true");
     let plan = parse(dir.path(), &line).expect("a service").plan_draft().expect("a plan").plan;
-    let reference = plan.units.iter().find(|unit| unit.id == plan.cells[0].baseline).cloned();
+    let reference = plan.unit(&plan.cells[0].baseline).cloned();
     (plan, reference.expect("a fault-free run"))
 }
 

@@ -32,8 +32,7 @@ fn describe(dir: &Path, file: &[u8], options: &str) -> Result<ServiceTest, Optio
 }
 
 fn work_items(plan: &Plan) -> Vec<WorkItem> {
-    let first_baseline = plan.units.iter().find(|unit| unit.id == plan.cells[0].baseline);
-    let mut unit = first_baseline.expect("a fault-free unit").clone();
+    let mut unit = plan.unit(&plan.cells[0].baseline).expect("a fault-free unit").clone();
     workload::load_samples(&mut unit).expect("samples");
     workload::events(&unit).into_iter().map(|(_, item)| item).collect()
 }

@@ -39,8 +39,7 @@ pub(super) fn plan_against(mut test: ServiceTest, old: &str) -> Result<Plan, Pla
 pub(super) fn subject_and_reference<'a>(plan: &'a Plan, scenario: &str) -> [&'a Unit; 2] {
     let is_wanted = |cell: &&Cell| cell.scenario == scenario;
     let cell = plan.cells.iter().find(is_wanted).expect(scenario);
-    [&cell.subject, &cell.baseline]
-        .map(|id| plan.units.iter().find(|unit| unit.id == *id).expect("a planned unit"))
+    [&cell.subject, &cell.baseline].map(|id| plan.unit(id).expect("a planned unit"))
 }
 
 #[test]

@@ -8,7 +8,6 @@ mod survivors;
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::process::Command;
 
 use rayon::prelude::*;
 
@@ -16,6 +15,7 @@ use crate::checks::service::changes::StateChanges;
 use crate::checks::service::risks::policy::Defaults;
 use crate::checks::service::rules::RULES;
 use crate::evidence::source::HistorySource;
+use crate::run::testdata;
 use crate::saved::{Evidence, read_evidence};
 use crate::verdict::state::changes_of;
 
@@ -28,10 +28,7 @@ struct Recording {
 
 impl Recording {
     fn load(definition: &Path) -> Self {
-        let dir = tempfile::tempdir().expect("a directory");
-        let mut tar = Command::new("tar");
-        tar.arg("-xzf").arg(definition.with_extension("tar.gz")).arg("-C").arg(dir.path());
-        assert!(tar.status().expect("tar runs").success(), "{tar:?} failed");
+        let dir = testdata::unpack(definition.with_extension("tar.gz"));
         let name = definition.file_stem().expect("a name").to_string_lossy().into_owned();
         Self { name, evidence: read_evidence(&dir.path().join("out")).expect("a saved run") }
     }

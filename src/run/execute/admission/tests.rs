@@ -4,13 +4,11 @@ use futures_util::FutureExt as _;
 use tempfile::TempDir;
 
 use super::*;
+use crate::run::testdata;
 
 /// A directory without histories, and copies of a service's first fault-free run.
 fn references() -> (TempDir, [Unit; 3]) {
-    let runs = tempfile::tempdir().expect("a directory");
-    let mut tar = std::process::Command::new("tar");
-    tar.args(["-xzf", "fixtures/testdata/saved-runs/513970e8.tar.gz", "-C"]).arg(runs.path());
-    assert!(tar.status().expect("tar runs").success());
+    let runs = testdata::unpack("fixtures/testdata/saved-runs/513970e8.tar.gz");
     let plan = crate::saved::read_plan(&runs.path().join("try-pass/out")).expect("a plan");
     let reference = plan.unit(&plan.cells[0].baseline).expect("a fault-free run");
     (runs, ["a", "b", "c"].map(|id| Unit { id: id.to_owned(), ..reference.clone() }))
