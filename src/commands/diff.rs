@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-use super::{exit, output};
+use super::{exit, output, stderr};
 use crate::commands::runner::baseline::{BaselineReport, ComparedRun};
 use crate::plan::Plan;
 use crate::reports::ci_log::Syntax;
@@ -56,7 +56,7 @@ pub(crate) fn diff(arguments: &Arguments) -> u8 {
         (Ok(old), Ok(new)) => (old, new),
         (old, new) => {
             for problem in [old.err(), new.err()].into_iter().flatten() {
-                output::message(&format!("cannot compare: {problem}"));
+                stderr::message(&format!("cannot compare: {problem}"));
             }
             return exit::USAGE;
         }

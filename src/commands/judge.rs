@@ -6,7 +6,7 @@ use std::path::Path;
 use super::error::Error;
 use super::report::merge;
 use super::verify::StoredDocument;
-use super::{exit, output};
+use super::{exit, output, stderr};
 use crate::commands::runner::directory_lock::DirectoryLock;
 use crate::commands::runner::output_dir;
 use crate::reports::{self, JSON_FILE};
@@ -39,7 +39,7 @@ pub(crate) fn judge(dir: &Path) -> Result<u8, Error> {
         let message = format!("the verdicts above are valid, but a report is missing: {error}");
         return Ok(output::fail(exit::at_least_inconclusive(code), message));
     }
-    output::message(&message);
+    stderr::message(&message);
     Ok(if code == exit::OK { comparison_code } else { code })
 }
 

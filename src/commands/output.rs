@@ -5,10 +5,9 @@ use std::fmt::Display;
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
-use super::exit;
+use super::{exit, stderr};
 use crate::commands::error::Error;
 use crate::commands::runner::{FinishedRun, progress};
-pub(crate) use crate::commands::stderr::message;
 use crate::reports::ci_log::{Syntax, escape_commands};
 use crate::reports::console::{self, Style};
 use crate::reports::service::result::ServiceResult;
@@ -76,7 +75,7 @@ pub(crate) fn check_write(written: io::Result<()>, code: u8) -> u8 {
 
 /// Prints an error message and returns `code`.
 pub(crate) fn fail(code: u8, error: impl Display) -> u8 {
-    message(&error.to_string());
+    stderr::message(&error.to_string());
     code
 }
 

@@ -4,7 +4,7 @@
 use std::io::{self, Write};
 use std::path::Path;
 
-use super::output;
+use super::stderr;
 use crate::commands::planning::secrets::REDACTION_VARIABLE;
 use crate::evidence::secrets;
 use crate::names::user_file::{self, FileKind};
@@ -39,7 +39,7 @@ pub(crate) struct RedactedStderr;
 
 impl Write for RedactedStderr {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        output::message(&String::from_utf8_lossy(bytes));
+        stderr::message(&String::from_utf8_lossy(bytes));
         Ok(bytes.len())
     }
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::report::merge;
 use super::run::run_plan;
-use super::{exit, output};
+use super::{exit, stderr};
 use crate::checks::format_count;
 use crate::commands::error::Error;
 use crate::commands::planning::defaults::Suites;
@@ -44,7 +44,7 @@ fn load_earlier(dir: &Path) -> Result<(SavedRun, PathBuf), EvidenceError> {
         && let Ok(previous) = SavedRun::load(&kept)
         && !cells_to_rerun(&previous).is_empty()
     {
-        output::message(&format!("the last run has no result; using {}", kept.display()));
+        stderr::message(&format!("the last run has no result; using {}", kept.display()));
         return Ok((previous, kept));
     }
     Ok((SavedRun::load(dir)?, dir.to_owned()))
@@ -66,7 +66,7 @@ pub(crate) async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> Re
     let total = format_count(report.cells.len() as u64, "cell");
     if cells.is_empty() {
         let path = dir.display();
-        output::message(&format!("nothing failed or was inconclusive in {path} ({total})"));
+        stderr::message(&format!("nothing failed or was inconclusive in {path} ({total})"));
         return Ok(merge::require_complete(dir, &earlier, exit::OK));
     }
     let mut plan = complete_plan(&earlier, &cells)
@@ -74,10 +74,10 @@ pub(crate) async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> Re
     let manifests = manifests_for(&plan, workers, &report.run.command)?;
     let available: Vec<&WorkerManifest> = manifests.iter().map(|(manifest, _)| manifest).collect();
     for warning in ignored_options::remove(&mut plan, &available) {
-        output::message(&warning);
+        stderr::message(&warning);
     }
     let command = equivalent_command(&report.run.command, &cells, &options);
-    output::message(&format!(
+    stderr::message(&format!(
         "rerunning {} of {total}; equivalent command: {}",
         cells.len(),
         shell_line(&command)
@@ -87,7 +87,7 @@ pub(crate) async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> Re
     if matches!(code, exit::OK | exit::FAILED) {
         let dirs =
             [dir, options.out.as_path()].map(|dir| shell_quote(&dir.to_string_lossy())).join(" ");
-        output::message(&format!("for one result of all cells: ackproof report merge {dirs}"));
+        stderr::message(&format!("for one result of all cells: ackproof report merge {dirs}"));
     }
     Ok(code)
 }

@@ -9,7 +9,7 @@ use clap::Command;
 
 use super::arguments::{option_value, options_of};
 use super::service_file::{self, Expanded};
-use super::{exit, output};
+use super::{exit, output, stderr};
 use crate::commands::error::Error;
 use crate::commands::generated::{self, OUT_DIR};
 use crate::commands::runner::directory_lock::DirectoryLock;
@@ -157,7 +157,7 @@ impl RunReports {
         let text = cause.unwrap_or_else(|| format!("no cell was run; the exit code is {code}"));
         write_outcome(&dir, code, &text);
         if let Some(kept) = previous_run::find(&dir) {
-            output::message(&format!("the previous run is kept in {}", kept.display()));
+            stderr::message(&format!("the previous run is kept in {}", kept.display()));
         }
         code
     }
@@ -192,7 +192,7 @@ pub(crate) fn write_outcome(dir: &Path, code: u8, text: &str) {
     // Otherwise the reports now belong to another command.
     let Ok(_lock) = DirectoryLock::acquire(dir) else { return };
     if let Err(error) = output_dir::end_run(dir, &outcome(code, text)) {
-        output::message(&format!("cannot write the reports to {}: {error}", dir.display()));
+        stderr::message(&format!("cannot write the reports to {}: {error}", dir.display()));
     }
 }
 

@@ -6,8 +6,8 @@ mod conformance;
 use std::path::Path;
 
 use super::error::Error;
-use super::exit;
 use super::output::{self, format_list};
+use super::{exit, stderr};
 use crate::commands::runner::output_dir;
 use crate::reports::conformance::file::ParseError;
 use crate::reports::conformance::{CONFORMANCE_FILE, Conformance};
@@ -60,7 +60,7 @@ pub(crate) fn verify(path: &Path, expected_hash: Option<&RootHash>) -> Result<u8
     }
     if run.ackproof != VERSION {
         let version = &run.ackproof;
-        output::message(&format!("the run was recorded by ackproof {version}; this is {VERSION}"));
+        stderr::message(&format!("the run was recorded by ackproof {version}; this is {VERSION}"));
     }
     Ok(print_differences(&differences, &rejudged))
 }

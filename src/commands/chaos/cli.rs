@@ -8,7 +8,7 @@ use crate::commands::chaos::vary::Search;
 use crate::commands::error::Error;
 use crate::commands::planning::worker_dirs::{self, WorkerManifests};
 use crate::commands::runner::interrupt::is_interrupted;
-use crate::commands::{exit, output, run_reports};
+use crate::commands::{exit, output, run_reports, stderr};
 use crate::evidence::secrets::redact;
 use crate::reports::ci_log::Syntax;
 
@@ -19,7 +19,7 @@ pub(crate) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
     }
     let mut test = arguments.to_test(&manifests)?;
     if let Some(service) = test.suite.service().filter(|service| !service.secrets.is_empty()) {
-        output::message(&format!("to run the suite yourself, set {}", service.secrets.join(", ")));
+        stderr::message(&format!("to run the suite yourself, set {}", service.secrets.join(", ")));
     }
     if arguments.print {
         return Ok(output::print_as(Syntax::Json, &test.preview()?, exit::OK));
@@ -35,7 +35,7 @@ pub(crate) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
             Ok(summary) => {
                 output::print_result(&format!("\n{}", redact(&summary)), exit::FAILED);
             }
-            Err(reason) => output::message(&format!("cannot shrink {}: {reason}", seed.cell.id)),
+            Err(reason) => stderr::message(&format!("cannot shrink {}: {reason}", seed.cell.id)),
         }
     }
     Ok(if is_interrupted() { exit::INTERRUPTED } else { code })

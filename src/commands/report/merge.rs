@@ -7,7 +7,7 @@ use std::{fs, io};
 
 use crate::commands::runner::directory_lock::DirectoryLock;
 use crate::commands::runner::{output_dir, output_files, previous_run};
-use crate::commands::{exit, output, run_reports};
+use crate::commands::{exit, output, run_reports, stderr};
 use crate::evidence::limits::checked_file_size;
 use crate::names::Outcome;
 use crate::plan::Cell;
@@ -34,7 +34,7 @@ pub(crate) fn merge(dirs: &[PathBuf], out: &Path) -> u8 {
         Err(error) => {
             let message = format!("cannot merge: {error}");
             if let Err(error) = replace_earlier_reports(out, &message) {
-                output::message(&format!("cannot replace the earlier reports: {error}"));
+                stderr::message(&format!("cannot replace the earlier reports: {error}"));
             }
             output::fail(exit::USAGE, message)
         }
@@ -58,7 +58,7 @@ pub(crate) fn require_shards(dir: &Path, run: &SavedRun, code: u8) -> u8 {
     if missing.is_empty() {
         return code;
     }
-    output::message(&format!("incomplete run, missing: {}", missing.join(", ")));
+    stderr::message(&format!("incomplete run, missing: {}", missing.join(", ")));
     exit::at_least_inconclusive(code)
 }
 
@@ -67,7 +67,7 @@ pub(crate) fn require_shards(dir: &Path, run: &SavedRun, code: u8) -> u8 {
 pub(crate) fn require_complete(dir: &Path, run: &SavedRun, code: u8) -> u8 {
     let code = require_shards(dir, run, code);
     let Some(reason) = reports::early_end_reason(&run.report) else { return code };
-    output::message(&format!("{} ended early: {reason}", dir.display()));
+    stderr::message(&format!("{} ended early: {reason}", dir.display()));
     exit::at_least_inconclusive(code)
 }
 
@@ -125,7 +125,7 @@ fn copy_part(part: &RunPart, out: &Path) -> io::Result<()> {
         let source = part.dir.join(&file);
         // A sparse file could fill the disk. Logs get the limit of an uncompressed history.
         if let Err(error) = checked_file_size(&source) {
-            output::message(&format!("skipped {}: {error}", source.display()));
+            stderr::message(&format!("skipped {}: {error}", source.display()));
             continue;
         }
         let path = target.join(&file);

@@ -23,7 +23,7 @@ pub(crate) use self::refusal::refusal;
 use self::settings::Setting;
 pub(crate) use self::todos::open_todos;
 use super::arguments::{option_value, options_of};
-use super::output;
+use super::stderr;
 use crate::commands::error::Error;
 use crate::suite::loading::parse::parse_document;
 use crate::suite::loading::problem::ProblemDetails;
@@ -121,7 +121,7 @@ fn select_file(flags: &ArgMatches, dir: &Path) -> Option<PathBuf> {
     if !flags.contains_id("broker") {
         return Some(path);
     }
-    output::message(&format!("ignoring {}: it has no `kind: {KIND}`", path.display()));
+    stderr::message(&format!("ignoring {}: it has no `kind: {KIND}`", path.display()));
     None
 }
 
@@ -194,7 +194,7 @@ impl Expanded {
     pub(crate) fn announce(&self) {
         let mut options = self.arguments.iter().take_while(|argument| *argument != "--");
         if !options.any(|option| option == "--quiet") {
-            output::message(&self.note);
+            stderr::message(&self.note);
         }
     }
 

@@ -29,7 +29,7 @@ mod tests;
 mod values;
 mod verdict_options;
 
-use std::io::{BufRead, IsTerminal, Write, stderr, stdin};
+use std::io::{BufRead, IsTerminal, Write, stdin};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -48,7 +48,7 @@ use crate::commands::runner::options::{OnFailure, ProgressOutput, RunOptions};
 use crate::commands::runner::server_keeper::ServerKeeper;
 use crate::commands::try_command::ServiceTest;
 use crate::commands::try_command::selection::Selection;
-use crate::commands::{exit, output};
+use crate::commands::{exit, output, stderr};
 use crate::host::containers::image::ImageChoice;
 use crate::names::BrokerKind;
 
@@ -169,7 +169,7 @@ pub(crate) async fn run(
     if service_options.list {
         let scenarios = test.list()?;
         if scenarios.is_empty() {
-            output::message(
+            stderr::message(
                 "a typical service has no such scenario; a run finds the names of your tables, \
                  topics and routes",
             );
@@ -215,7 +215,7 @@ fn prompt(question: &str) -> Option<String> {
     if !stdin().is_terminal() || !MAY_PROMPT.load(Ordering::Relaxed) {
         return None;
     }
-    let _ = write!(stderr(), "{question} ");
+    let _ = write!(std::io::stderr(), "{question} ");
     let mut answer = String::new();
     stdin().lock().read_line(&mut answer).ok()?;
     let answer = answer.trim();

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 
 use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
-use super::{command, exit, output, service_file};
+use super::{command, exit, output, service_file, stderr};
 use crate::checks::format_count;
 use crate::commands::planning::worker_dirs::{self, WORKERS_DIR, manifest_paths};
 use crate::commands::planning::{defaults, load, server_config};
@@ -88,7 +88,7 @@ pub(crate) fn run(arguments: &Arguments) -> u8 {
     }
     let validation = validate_with_service_files(paths, arguments.workers.as_deref());
     if arguments.workers.is_none() && manifest_paths(&worker_dirs::all()).is_empty() {
-        output::message(&format!(
+        stderr::message(&format!(
             "no workers were validated: none found in {WORKERS_DIR}; pass a directory with \
              --workers"
         ));

@@ -14,7 +14,7 @@ use crate::commands::arguments::command_line;
 use crate::commands::planning::{self, worker_dirs};
 use crate::commands::runner::interrupt;
 use crate::commands::runner::options::RunOptions;
-use crate::commands::{exit, output, run};
+use crate::commands::{exit, output, run, stderr};
 use crate::host::env::EnvError;
 use crate::host::env::checkout::embedded;
 use crate::host::env::run_lock::{Keep, RunLock, state_folder};
@@ -80,7 +80,7 @@ pub(crate) async fn check_worker(worker: &Path, arguments: &Arguments) -> u8 {
         }
     };
     if arguments.producer.is_none() {
-        output::message(
+        stderr::message(
             "this worker is also used as the producer; if it cannot publish, select another \
              worker with --producer",
         );
@@ -106,7 +106,7 @@ async fn build_and_probe(
     dir: &Path,
 ) -> Result<Vec<ProbeResult>, EnvError> {
     let lock = RunLock::acquire(Keep::Nothing)?;
-    output::message(&format!("building worker {}", manifest.name));
+    stderr::message(&format!("building worker {}", manifest.name));
     let dir = dir.canonicalize().map_err(|e| EnvError::new(dir.display().to_string(), e))?;
     let program = build::build(manifest, &dir).await?;
     let spawner = Spawner::start()?.with_labels(lock.labels());
@@ -230,7 +230,7 @@ fn print_untested_capabilities(manifest: &WorkerManifest, tested: &BTreeSet<Stri
         let mut untested = client.capabilities.clone();
         untested.retain(|capability| !tested.contains(capability));
         if !untested.is_empty() {
-            output::message(&format!(
+            stderr::message(&format!(
                 "{} on {broker}: capabilities declared but not tested: {}",
                 client.library,
                 untested.join(", ")

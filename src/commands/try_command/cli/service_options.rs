@@ -23,7 +23,6 @@ use crate::commands::messages::export::Format;
 use crate::commands::messages::export::event_id::IdLocation;
 use crate::commands::messages::{MessageOptions, Messages};
 use crate::commands::option_error::OptionError;
-use crate::commands::output;
 use crate::commands::planning::cluster::ExistingCluster;
 use crate::commands::planning::worker_dirs;
 use crate::commands::runner::programs;
@@ -414,7 +413,7 @@ impl ServiceOptions {
             has_capability: &has_capability,
         };
         let messages = options.build()?;
-        messages.notes.iter().for_each(|note| output::message(note));
+        messages.notes.iter().for_each(|note| stderr::message(note));
         Ok(messages)
     }
 

@@ -13,7 +13,7 @@ use crate::commands::runner::interrupt;
 use crate::commands::runner::server_keeper::ServerKeeper;
 use crate::commands::try_command::cli::{self, LoopArguments, ServiceOptions, TryArguments};
 use crate::commands::try_command::watch::{WatchedPaths, Watcher};
-use crate::commands::{exit, output, service_file};
+use crate::commands::{exit, output, service_file, stderr};
 use crate::host::containers::compose::stack;
 use crate::host::env::round;
 use crate::servers::effects::postgres::migrations;
@@ -43,17 +43,17 @@ async fn run_rounds(parser: &Command, keeper: &ServerKeeper) -> u8 {
         }
         let mut signal = interrupt::on_signal("removing servers");
         // If the output goes to a watched file, this line must be part of the round's changes.
-        output::message("");
+        stderr::message("");
         let changes = watcher.end_round();
         if !changes.output.is_empty() {
-            output::message(&format!("ignoring output of the run: {}", list(&changes.output)));
+            stderr::message(&format!("ignoring output of the run: {}", list(&changes.output)));
         }
-        output::message("watching for changes (Ctrl-C to stop)");
+        stderr::message("watching for changes (Ctrl-C to stop)");
         let edits = tokio::select! {
             edits = watcher.wait_for_edits(changes) => edits,
             _ = signal.wait_for(|is_received| *is_received) => return exit::INTERRUPTED,
         };
-        output::message(&format!("changed: {}; running again", list(&edits)));
+        stderr::message(&format!("changed: {}; running again", list(&edits)));
         round::start_next();
     }
 }
