@@ -152,6 +152,6 @@ impl ChaosTest {
 
 fn planned_case(plan: &Plan, report: &CellReport) -> Option<Case> {
     let cell = plan.cells.iter().find(|cell| cell.id == report.id)?;
-    let unit = plan.units.iter().find(|unit| unit.id == cell.subject)?;
+    let unit = plan.unit(&cell.subject)?;
     Some(Case { events: unit.workload.events, steps: unit.chaos()?.steps.clone() })
 }

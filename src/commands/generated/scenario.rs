@@ -122,17 +122,7 @@ impl Scenario {
             caught_by: caught_by.to_owned(),
             fails_on: affected,
             brokers: Vec::new(),
-            change: ControlOverrides {
-                workers: BTreeMap::new(),
-                faults: BTreeMap::new(),
-                lies: Vec::new(),
-                settings: BTreeMap::new(),
-                database: BTreeMap::new(),
-                subscriptions: BTreeMap::new(),
-                dead_letter: None,
-                checks: Vec::new(),
-                withhold_event: None,
-            },
+            change: ControlOverrides::default(),
         });
         &mut self.controls[index].change
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 use super::options::OnFailure;
 use super::output_dir::planned_histories;
@@ -66,28 +66,24 @@ impl FirstFailure {
         Self { run, state: Mutex::new(state) }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
-    }
-
     /// The id of the cell that failed first.
     pub fn failed_cell(&self) -> Option<String> {
-        let state = self.state();
+        let state = self.state.lock();
         state.failed_cell.clone().or_else(|| state.failed_mix.clone())
     }
 
     pub(super) fn set_mixed_scenarios(&self, scenarios: BTreeSet<String>) {
-        self.state().mixed_scenarios = scenarios;
+        self.state.lock().mixed_scenarios = scenarios;
     }
 
     /// For a failure whose units are replaced.
     pub(super) fn forget(&self) {
-        self.state().failed_cell = None;
+        self.state.lock().failed_cell = None;
     }
 
     /// Whether another stage may run. One follows a failed mix, to show the part that matters.
     pub(super) fn allows_stage(&self) -> bool {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let Some(failed_id) = &state.failed_cell else { return true };
         let failed = state.plan.cells.iter().find(|cell| cell.id == *failed_id);
         let is_mixed = failed.is_some_and(|cell| state.mixed_scenarios.contains(&cell.scenario));
@@ -99,7 +95,7 @@ impl FirstFailure {
 
     /// Watches an extended plan, and judges its new cells whose units have already ended.
     pub(super) fn follow(&self, plan: Plan, out: &Path) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.histories = planned_histories(out, &plan);
         let previous = std::mem::replace(&mut state.plan, plan);
         state.look_for_failure(&self.run, |cell| !previous.cells.contains(cell));
@@ -107,7 +103,7 @@ impl FirstFailure {
 
     /// Judges the cells that were waiting only for this unit.
     pub fn unit_ended(&self, unit: &str) -> NextAction {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.ended_units.insert(unit.to_owned());
         let waiting = state.waiting_cells.remove(unit).unwrap_or_default();
         state.look_for_failure(&self.run, |cell| {

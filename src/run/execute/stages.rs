@@ -63,7 +63,9 @@ pub(super) async fn run(
         spawn(shared, units, first, &mut tasks).await;
         let grown = grow(shared, units, first, &mut tasks, &mut planner, save).await;
         // After an error too, because the units must seal their histories and clean up.
-        join_remaining(shared, &mut tasks, save).await;
+        while !tasks.is_empty() {
+            join_next(shared, &mut tasks, save).await;
+        }
         grown?;
     }
     Ok(())
@@ -141,11 +143,5 @@ async fn join_next(shared: &SharedState, tasks: &mut JoinSet<()>, save: &impl Fn
     // A save waits for the disk twice, so the units that end a run early share one.
     if !shared.is_ending() || tasks.is_empty() {
         save(shared.snapshot());
-    }
-}
-
-async fn join_remaining(shared: &SharedState, tasks: &mut JoinSet<()>, save: &impl Fn(Checkpoint)) {
-    while !tasks.is_empty() {
-        join_next(shared, tasks, save).await;
     }
 }

@@ -36,7 +36,8 @@ pub(crate) async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSend
     upgrade_traffic::prepare(&context.unit, context.progress());
     feed::start(context);
     api::start(context);
-    LiveRuntime::new(context, progress).life_cycle().run().await;
+    let runtime = LiveRuntime { context, progress, start_ms: user_data::now_ms() };
+    runtime.life_cycle().run().await;
 }
 
 struct LiveRuntime<'a> {
@@ -46,11 +47,7 @@ struct LiveRuntime<'a> {
     start_ms: i64,
 }
 
-impl<'a> LiveRuntime<'a> {
-    fn new(context: &'a Arc<UnitContext>, progress: &'a ProgressSender) -> Self {
-        Self { context, progress, start_ms: user_data::now_ms() }
-    }
-
+impl LiveRuntime<'_> {
     fn life_cycle(&self) -> LifeCycle<'_> {
         let context = self.context.as_ref();
         LifeCycle {

@@ -232,7 +232,7 @@ impl UnitProgress {
         self.lock().events.positions.count_acknowledged(cursor)
     }
 
-    pub(crate) fn note_dlq_publish_failed(&self, _event: &str) {
+    pub(crate) fn note_dlq_publish_failed(&self) {
         self.lock().events.has_dlq_publish_failed = true;
     }
 

@@ -235,7 +235,7 @@ fn on_call_result(context: &Arc<UnitContext>, result: CallResult) {
             progress.note_confirmed(&result.event, result.position.as_ref());
         }
         (Operation::DeadLetter, CallOutcome::Error | CallOutcome::Unknown) => {
-            progress.note_dlq_publish_failed(&result.event);
+            progress.note_dlq_publish_failed();
         }
         _ => {}
     }
