@@ -25,8 +25,8 @@ pub(super) const MAX_NODES: usize = 50_000;
 pub(super) const MAX_DEPTH: usize = 32;
 const MAX_ALIASES: usize = 10_000;
 
-/// The parser's name for this event in its errors.
-const MAPPING_START: &str = "mapping start";
+/// Serde's name for a keyword without its value, such as `kill` for `kill: {…}`.
+const BARE_KEYWORD: &str = "unit variant";
 
 /// The limits are needed because a few lines of aliases can expand to billions of nodes.
 fn options() -> Options {
@@ -166,15 +166,12 @@ fn diagnose<'a>(source: &'a SourceFile, recovery: &Recovery, error: &Error) -> D
         let problem = missing_keys_problem(source, range, enclosing, &missing);
         return Diagnosis { problem, enclosing, is_consequence: missing.is_empty() };
     }
-    if let Error::Unexpected { expected: MAPPING_START, .. } = cause
-        && let Some(keyword_range) = source.scalar_before_key(offset)
-    {
-        let keyword = source.expanded_text().get(keyword_range.clone()).unwrap_or_default();
-        let help = format!("write `{keyword}: {{…}}`; see `ackproof explain {keyword}`");
-        let details = ProblemDetails::new(format!("`{keyword}` requires a mapping")).help(help);
-        let enclosing = source.enclosing(keyword_range.start);
-        let problem = source.mapped().problem(Rule::WrongType, keyword_range, None, details);
-        return diagnosis(problem, enclosing);
+    if matches!(cause, Error::SerdeInvalidType { unexpected, .. } if unexpected == BARE_KEYWORD) {
+        let keyword = source.expanded_text().get(range.clone()).unwrap_or_default();
+        let help = format!("write `{keyword}: …`; see `ackproof explain {keyword}`");
+        let details = ProblemDetails::new(format!("`{keyword}` requires a value")).help(help);
+        let problem = source.mapped().problem(Rule::WrongType, range, None, details);
+        return diagnosis(problem, source.enclosing(offset));
     }
     let mut enclosing = match (recovery.removal_at(offset), cause) {
         (Some(removed), _) => source.enclosing_of_entry(removed.start),
@@ -336,7 +333,7 @@ fn explain(error: &Error) -> (Rule, ProblemDetails) {
             let help = "use a string or a number, not a list or a mapping".to_owned();
             (Rule::WrongType, ProblemDetails::new("expected a single value").help(help))
         }
-        Error::Unexpected { expected: MAPPING_START | "empty mapping start", .. } => {
+        Error::Unexpected { expected: "mapping start" | "empty mapping start", .. } => {
             let help = "write `{key: value}`, or `{}` for an empty mapping";
             (Rule::WrongType, ProblemDetails::new("expected a mapping").help(help.to_owned()))
         }

@@ -101,19 +101,6 @@ impl SourceFile {
         Some(IncompleteMapping { enclosing, path, keys })
     }
 
-    /// The last scalar before the key that starts at `offset`. If the parser expected a mapping at
-    /// that key, the scalar is a bare keyword that needs one, such as `kill` for `kill: {…}`.
-    pub(in crate::suite) fn scalar_before_key(&self, offset: usize) -> Option<Range<usize>> {
-        let mut scalar = None;
-        let mut is_key_start = false;
-        self.visit(&mut |path, range| match path.last() {
-            Some(YamlStep::Word(_)) if range.end <= offset => scalar = Some(range),
-            Some(YamlStep::Key(_)) if range.start == offset => is_key_start = true,
-            _ => {}
-        });
-        scalar.filter(|_| is_key_start)
-    }
-
     /// The nodes from the root down to an offset.
     fn nodes_down_to(&self, offset: usize) -> Vec<(&Node, Enclosing<'_>)> {
         let text = self.mapped.text();
