@@ -4,4 +4,5 @@
 pub(crate) mod containers;
 pub(crate) mod env;
 pub(crate) mod process;
+pub(crate) mod progress;
 pub(crate) mod wait;

@@ -11,7 +11,3 @@ pub(crate) mod service;
 pub(crate) mod testdata;
 pub(crate) mod unit;
 pub(crate) mod worker;
-
-/// Receives progress events for display.
-pub(crate) type ProgressSender =
-    tokio::sync::mpsc::UnboundedSender<crate::reports::progress::ProgressEvent>;

@@ -52,11 +52,11 @@ use crate::host::env::health::cpu_count;
 use crate::host::env::ports::PortAllocator;
 use crate::host::env::run_lock::RunLock;
 use crate::host::env::settings::ServerSettings;
+use crate::host::progress::ProgressSender;
 use crate::plan::{Plan, Unit};
 use crate::reports::service::evidence::tests_only_services;
 use crate::reports::service::facts::ServiceFacts;
 use crate::reports::service::result::ServiceResult;
-use crate::run::ProgressSender;
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::{
     RunSetup, Shortcuts, StagePlanner, StageStatus, execute, first_failure_soonest, longest_first,

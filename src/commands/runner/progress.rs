@@ -11,12 +11,12 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use super::live_verdicts::LiveVerdicts;
 use super::options::ProgressOutput;
 use super::service_progress::ServiceProgress;
+use crate::host::progress::ProgressSender;
 use crate::host::wait;
 use crate::names::identity::TRY_PROPERTY;
 use crate::plan::Plan;
 use crate::reports::progress::{Progress, ProgressEvent, UnitEnding};
 use crate::reports::time_left::TimeLeft;
-use crate::run::ProgressSender;
 
 const ESTIMATE_INTERVAL: Duration = Duration::from_secs(1);
 

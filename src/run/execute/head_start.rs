@@ -21,10 +21,10 @@ use tokio::task::JoinHandle;
 
 use super::unit_task::{Recorded, Start};
 use super::{SharedState, parking};
+use crate::host::progress::ProgressSender;
 use crate::host::wait;
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
-use crate::run::ProgressSender;
 use crate::run::execute::admission;
 use crate::run::unit::references::{self, Status};
 

@@ -13,8 +13,8 @@ use super::checkpoint::Checkpoint;
 use super::{RunSetup, SharedState, create_folder, planned_unit, shut_down};
 use crate::host::containers::server_logs::ServerLogs;
 use crate::host::env::EnvError;
+use crate::host::progress::ProgressSender;
 use crate::plan::{LeaseKind, Unit};
-use crate::run::ProgressSender;
 use crate::servers::pool::{Lease, ServerPool};
 
 /// An idle server takes memory and some CPU time, but booting it again takes much more.

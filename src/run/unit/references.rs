@@ -13,10 +13,10 @@ use tokio::sync::watch;
 
 use super::progress::UnitProgress;
 use crate::checks::service::StateSpec;
+use crate::host::progress::ProgressSender;
 use crate::host::wait::Deadline;
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
-use crate::run::ProgressSender;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Status {

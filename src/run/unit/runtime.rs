@@ -11,10 +11,10 @@ use super::{conditions, feed, monitor, reads, references, shutdown, subject, wor
 use crate::evidence::event::Event;
 use crate::evidence::event::table::Table;
 use crate::host::env::EnvError;
+use crate::host::progress::ProgressSender;
 use crate::names::{Cause, Role};
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
-use crate::run::ProgressSender;
 use crate::run::faults::triggers::interaction::later_events;
 use crate::run::faults::triggers::{chaos, http};
 use crate::run::service::provision::is_new_group;

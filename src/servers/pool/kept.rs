@@ -8,8 +8,8 @@ use parking_lot::Mutex;
 
 use super::{BootSetup, Launcher, Server, ServerPool};
 use crate::host::containers::server_logs::ServerLogs;
+use crate::host::progress::ProgressSender;
 use crate::plan::ServerKey;
-use crate::run::ProgressSender;
 
 /// The servers that no run is using.
 #[derive(Clone)]

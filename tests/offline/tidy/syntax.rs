@@ -223,7 +223,7 @@ mod tests {
     fn super_is_resolved_from_the_enclosing_module() {
         let text = "use super::super::brokers::Broker;\nuse super::{Bound, x::Y};";
         let expected = ["brokers::Broker", "checks::Bound", "checks::x::Y"];
-        assert_eq!(imports("src/checks/events/effects.rs", text), expected);
+        assert_eq!(imports("src/checks/bound.rs", text), expected);
         assert_eq!(imports("src/checks/mod.rs", "use super::plan::Plan;"), ["plan::Plan"]);
         assert_eq!(imports("src/checks/mod.rs", "mod m { use super::X; }"), ["checks::X"]);
         assert_eq!(imports("src/checks/mod.rs", "pub(super) fn x() {}"), [""; 0]);

@@ -9,11 +9,11 @@ use crate::checks::completion::rules::late_retries::{RetryTimer, RetryWait, Susp
 use crate::checks::completion::tracker::Status;
 use crate::checks::format_ids;
 use crate::host::env::round::PerRound;
+use crate::host::progress::ProgressSender;
 use crate::names::Role;
 use crate::names::identity::{TRY_PROPERTY, UnitId};
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
-use crate::run::ProgressSender;
 use crate::run::service::observed::Services;
 
 /// By service. It outlasts a run, so that shrinking does not wait at each step. It does not outlast
