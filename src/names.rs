@@ -345,7 +345,8 @@ pub enum Level {
     Informational,
 }
 
-/// The pattern of an id in the JSON Schemas. `suite::definition::vocabulary::is_id` does the validation.
+/// The pattern of an id in the JSON Schemas. `suite::definition::vocabulary::is_id` does the
+/// validation.
 pub const ID_PATTERN: &str = "^[a-z][a-z0-9_-]{0,59}$";
 
 /// The serialised name of an enum variant, for messages and reports.

@@ -3,8 +3,9 @@
 //! text that must stay readable passes through `user_text`. Text from samples and dumps is
 //! shown by its `origins`.
 //!
-//! Rows are concealed by `checks::service::disclosure`, statements by `wire::postgres::text`, routes
-//! by `servers::effects::http::route`, and plans by the suite's `program_inputs` and `program_arguments`.
+//! Rows are concealed by `checks::service::disclosure`, statements by `wire::postgres::text`,
+//! routes by `servers::effects::http::route`, and plans by the suite's `program_inputs` and
+//! `program_arguments`.
 
 mod colours;
 mod detect;

@@ -1,7 +1,8 @@
 //! The `chaos` fault: a schedule of faults that overlap and repeat.
 //!
 //! A new `StepKind` goes in `ALL` and `is_opt_in`. It needs a rule in `verdict::receipts::chaos`,
-//! and an arm in `run::faults::triggers::chaos::step`, which otherwise treats it as a failed request.
+//! and an arm in `run::faults::triggers::chaos::step`, which otherwise treats it as a failed
+//! request.
 
 pub(crate) mod schedule;
 

@@ -1,6 +1,7 @@
 //! The `frame` fault: an action on one protocol frame.
 //!
-//! A new `FrameAction` needs its messages in `wire`, and a `ProxyAction` in `servers::proxy::action`.
+//! A new `FrameAction` needs its messages in `wire`, and a `ProxyAction` in
+//! `servers::proxy::action`.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

@@ -2,7 +2,8 @@
 //! Any subset of its steps is a valid script, so a failing one can be shrunk.
 //!
 //! A new call needs an `Action`, a row in `docs/call-protocol.md`, and its effect in
-//! `checks::script` and `commands::chaos::vary::program`. A client option needs only a manifest feature.
+//! `checks::script` and `commands::chaos::vary::program`. A client option needs only a manifest
+//! feature.
 
 use std::collections::BTreeMap;
 

@@ -109,7 +109,8 @@ mod tests {
             while let Some(index) = search.candidate() {
                 prop_assert!(tested.insert(index));
                 let judgement = if index < good { Judgement::Good } else { Judgement::Bad };
-                search.record(index, if skipped.contains(&index) { Judgement::Skipped } else { judgement });
+                let is_skipped = skipped.contains(&index);
+                search.record(index, if is_skipped { Judgement::Skipped } else { judgement });
             }
             prop_assert!(search.last_good < good && good <= search.first_bad);
             prop_assert!((search.last_good + 1..search.first_bad).all(|i| skipped.contains(&i)));

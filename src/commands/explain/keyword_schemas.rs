@@ -1,5 +1,6 @@
 //! Schemas from which `ackproof explain` describes the keywords of reports, the worker protocol and
-//! the glossary. They are never serialised: see `reports::json` and `run::worker::protocol` for that.
+//! the glossary. They are never serialised: see `reports::json` and `run::worker::protocol` for
+//! that.
 #![expect(dead_code, reason = "only the schemas of these types are used")]
 
 use schemars::JsonSchema;

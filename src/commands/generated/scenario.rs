@@ -24,8 +24,8 @@ pub(crate) const FLOW: &str = "flow";
 /// The number of message keys, unless there are fewer events.
 pub(crate) const KEYS: u32 = 5;
 
-/// The writable counterpart of `suite::definition::model::Scenario`, which needs source positions. A field that
-/// is `None` or empty is not written, so it gets the loader's default.
+/// The writable counterpart of `suite::definition::model::Scenario`, which needs source positions.
+/// A field that is `None` or empty is not written, so it gets the loader's default.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Scenario {
     pub id: String,

@@ -5,8 +5,8 @@
 //! unit, even if `try` has only predicted it and not planned it yet. That is a head start.
 //!
 //! The early attempt counts as the unit's run if an identical unit is planned, and the fault-free
-//! runs show nothing that it needed to know at its start (see `run::unit::references`). Otherwise its
-//! history and logs are deleted. Whether it passed or failed has no part in that decision.
+//! runs show nothing that it needed to know at its start (see `run::unit::references`). Otherwise
+//! its history and logs are deleted. Whether it passed or failed has no part in that decision.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,6 @@
 //! Decides whether a fault-free run shows a plain service, beside which other units may start
-//! early (see `run::unit::references`). Whatever a unit takes from those runs at its start belongs here.
+//! early (see `run::unit::references`). Whatever a unit takes from those runs at its start belongs
+//! here.
 
 use super::topics;
 use crate::host::process::sockets;

@@ -77,8 +77,8 @@ pub(crate) fn has_fixed_group(context: &UnitContext) -> Option<bool> {
     (is_fixed || has_read_dlq(context)).then_some(is_fixed)
 }
 
-/// Spares the next redriver the session timeout of a killed one. `run::execute::admission` lets only one
-/// unit at a time use such a group.
+/// Spares the next redriver the session timeout of a killed one. `run::execute::admission` lets
+/// only one unit at a time use such a group.
 pub(super) async fn evict_fixed_groups(context: &UnitContext) {
     for group in fixed_groups(context) {
         handover::evict_group(context, group).await;

@@ -58,7 +58,8 @@ pub(crate) struct WorkerBuild {
     pub capabilities: BTreeSet<String>,
 }
 
-/// The resources and state of a running unit. Faults use it through the traits in `run::faults::target`.
+/// The resources and state of a running unit. Faults use it through the traits in
+/// `run::faults::target`.
 pub(crate) struct UnitContext {
     /// The unit as it was planned.
     pub unit: Unit,

@@ -180,7 +180,8 @@ impl Broker for InputTopics {
         self.broker.administer(names, topic, action).await
     }
 
-    // The other calls concern only the first topic. `servers::effects::topics` creates and removes the rest.
+    // The other calls concern only the first topic. `servers::effects::topics` creates and removes
+    // the rest.
 
     fn kind(&self) -> BrokerKind {
         self.broker.kind()

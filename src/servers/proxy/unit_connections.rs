@@ -57,7 +57,8 @@ pub trait ProxyHooks: Send + Sync {
     fn injected(&self, _: FrameInjection, _: &Process, _: &Frame, _copies: u32) {}
 }
 
-/// Like [`ProxyHooks::injection_for`], with the meaning of the frame, which that public trait cannot take.
+/// Like [`ProxyHooks::injection_for`], with the meaning of the frame, which that public trait
+/// cannot take.
 pub(crate) type FrameHook =
     Box<dyn Fn(ServerKind, &Process, &Frame, &Meaning) -> Option<FrameInjection> + Send + Sync>;
 

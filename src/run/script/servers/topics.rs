@@ -160,8 +160,9 @@ impl ScriptServers<'_> {
         Ok(())
     }
 
-    /// Repeats a request on a server whose brokers or leaders can change. Unlike `host::wait::until`, it
-    /// lets an attempt finish, because that can wait for a transaction's timeout.
+    /// Repeats a request on a server whose brokers or leaders can change. Unlike
+    /// `host::wait::until`, it lets an attempt finish, because that can wait for a transaction's
+    /// timeout.
     async fn retry<T, Attempt: Future<Output = Result<T, BrokerError>>>(
         &self,
         attempt: impl Fn() -> Attempt,

@@ -54,7 +54,10 @@ pub(super) enum WorkerWaitError {
     NoHello,
     #[error("the worker's exit status is unknown")]
     UnknownExit,
-    #[error("the worker was still running after {} s{}", EXIT_TIMEOUT.as_secs(), stderr_clause(log))]
+    #[error(
+        "the worker was still running after {} s{}",
+        EXIT_TIMEOUT.as_secs(), stderr_clause(log)
+    )]
     StillRunning { log: String },
 }
 
