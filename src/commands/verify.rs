@@ -189,7 +189,6 @@ impl std::str::FromStr for RootHash {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

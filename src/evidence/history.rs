@@ -318,7 +318,6 @@ impl History {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     fn parsed(records: &[(u64, u64)]) -> Result<History, HistoryError> {

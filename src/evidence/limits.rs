@@ -146,7 +146,6 @@ pub(crate) fn count_json_values(json: &[u8]) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

@@ -118,7 +118,6 @@ fn write_record(writer: &mut BufWriter<FileWriter>, record: &Record) -> std::io:
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::evidence::History;
 

@@ -255,7 +255,6 @@ pub(crate) fn scan_records<E: From<HistoryError>>(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::evidence::index::event_of;
 

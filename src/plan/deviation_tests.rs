@@ -1,8 +1,6 @@
 //! Tests which cells get known issues and `expect_for` checks. They use fixtures, because the
 //! deviations of the shipped suites change over time.
 
-#![allow(clippy::unwrap_used)]
-
 use std::path::Path;
 use std::sync::LazyLock;
 

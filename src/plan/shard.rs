@@ -84,7 +84,6 @@ impl fmt::Display for Shard {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

@@ -1,8 +1,6 @@
 //! Tests the cells, units, seeds and errors of plans for the shipped suites and for fixtures.
 //! Versions come from the suites' pins files, because pins change more often than the rules.
 
-#![allow(clippy::unwrap_used)]
-
 mod script_servers;
 mod selection;
 

@@ -115,7 +115,6 @@ pub(super) fn read_tail(dir: &Path, path: String, max_bytes: u64) -> Option<LogT
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

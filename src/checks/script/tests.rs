@@ -1,7 +1,5 @@
 //! Each promise fails a history that breaks it, and passes the nearest history that keeps it.
 
-#![allow(clippy::unwrap_used)]
-
 mod faults;
 mod groups;
 mod transactions;

@@ -153,7 +153,6 @@ impl fmt::Display for DurationSpec {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

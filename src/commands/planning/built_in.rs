@@ -25,7 +25,6 @@ pub(super) fn load_needed(folder: &Path, request: &Request) -> Option<LoadedFile
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::commands::planning::plan_validated;
     use crate::suite;

@@ -112,7 +112,6 @@ fn wrong_totals(results: &Conformance) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::saved::verify::rejudge::tests::{change_rule, sealed_run};
 

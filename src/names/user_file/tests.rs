@@ -1,5 +1,4 @@
 //! Tests the limits, pipes and encodings of a user's files.
-#![allow(clippy::unwrap_used)]
 
 use std::io::{PipeReader, Write as _};
 use std::os::fd::AsRawFd as _;

@@ -1,7 +1,5 @@
 //! Tests the cells of the conformance profiles, and of a worker with a client for only one broker.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 

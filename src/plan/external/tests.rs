@@ -1,5 +1,4 @@
 //! Tests how the shipped scenarios are adapted to a Kafka cluster with default settings.
-#![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
 use std::path::Path;

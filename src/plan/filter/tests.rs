@@ -1,7 +1,5 @@
 //! Tests the parser of filter expressions. `plan::tests::selection` tests which cells they match.
 
-#![allow(clippy::unwrap_used)]
-
 use std::fmt;
 
 use proptest::prelude::*;

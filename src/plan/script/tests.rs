@@ -1,7 +1,5 @@
 //! Tests the cells and units of scenarios with a script.
 
-#![allow(clippy::unwrap_used)]
-
 use std::path::Path;
 
 use serde_json::json;

@@ -1,7 +1,5 @@
 //! Tests which settings of a configuration file are applied, left out or refused.
 
-#![allow(clippy::unwrap_used)]
-
 use super::types::{Definition, TABLES};
 use super::*;
 use crate::names::ServerKind;

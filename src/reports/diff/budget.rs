@@ -108,7 +108,6 @@ impl Budgets {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     fn exceeds(budget: &str, old: Option<u64>, new: Option<u64>) -> bool {

@@ -128,7 +128,6 @@ fn artifact_in(entry: &Path) -> io::Result<Option<PathBuf>> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     fn cache() -> (tempfile::TempDir, BuildCache) {

@@ -65,7 +65,6 @@ fn list_files(path: &Path, parents: &mut Vec<PathBuf>, files: &mut Vec<PathBuf>)
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::os::unix::fs::symlink;
 
     use super::*;

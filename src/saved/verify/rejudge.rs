@@ -227,7 +227,6 @@ fn collect_results(section: &str, value: &Value, results: &mut BTreeSet<String>)
 
 #[cfg(test)]
 pub(crate) mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::names::Outcome;
 

@@ -167,7 +167,6 @@ fn parse_numbers(text: &str) -> Option<(VersionNumbers, usize)> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use proptest::prelude::*;
 
     use super::*;

@@ -118,7 +118,6 @@ fn flow_entry_end(text: &str, start: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::collections::BTreeMap;
 
     use super::*;

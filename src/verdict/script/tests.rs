@@ -1,7 +1,5 @@
 //! Tests the validity, receipts, metrics and timeline of a script, with given findings.
 
-#![allow(clippy::unwrap_used)]
-
 use std::path::Path;
 
 use serde_json::{Value, json};

@@ -1,7 +1,5 @@
 //! A fault excuses only what it can explain, and only while it lasts.
 
-#![allow(clippy::unwrap_used)]
-
 use super::*;
 
 impl Run {

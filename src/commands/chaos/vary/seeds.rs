@@ -147,7 +147,6 @@ fn best_first(mut candidates: Vec<Candidate>, guide: &Guide) -> Vec<Candidate> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

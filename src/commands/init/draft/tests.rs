@@ -1,7 +1,5 @@
 //! The drafts of typical Compose projects.
 
-#![allow(clippy::unwrap_used)]
-
 use std::fs;
 
 use serde_json::{Value, json};

@@ -1,5 +1,4 @@
 //! Plans the built-in suites with client versions that no manifest lists.
-#![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;

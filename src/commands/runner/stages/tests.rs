@@ -1,7 +1,5 @@
 //! Plans further stages for saved runs of `try`, with and without the records of their faults.
 
-#![allow(clippy::unwrap_used)]
-
 use std::fs;
 use std::path::PathBuf;
 

@@ -231,8 +231,6 @@ impl Scenarios<'_> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::collections::BTreeMap;
 
     use super::ABORT_INTERVAL;

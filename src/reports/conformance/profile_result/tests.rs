@@ -1,7 +1,5 @@
 //! Tests which runs of a conformance profile earn `success`, on plans of the shipped suites.
 
-#![allow(clippy::unwrap_used)]
-
 use serde_json::json;
 
 use super::*;

@@ -1,7 +1,5 @@
 //! Compares small histories of two versions.
 
-#![allow(clippy::unwrap_used)]
-
 use std::fs;
 use std::path::Path;
 

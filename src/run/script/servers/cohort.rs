@@ -179,7 +179,6 @@ impl Drop for Member {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use futures_util::FutureExt;
 
     use super::*;

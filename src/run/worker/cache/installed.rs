@@ -103,7 +103,6 @@ fn is_older_than_sources(executable: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::fs;
 
     use super::*;

@@ -66,7 +66,6 @@ impl LogFile {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     /// The content of the file while it is still open, as a killed runner would leave it.

@@ -1,5 +1,4 @@
 //! Lists and resolves versions of a worker whose registry is a directory.
-#![allow(clippy::unwrap_used)]
 
 use std::fs;
 

@@ -92,7 +92,6 @@ fn tag_range(text: &str, node_range: &Range<usize>) -> Range<usize> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

@@ -253,7 +253,6 @@ fn close(extent: Range<usize>, end_event: &Range<usize>, style: StructureStyle) 
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

@@ -1,7 +1,5 @@
 //! Tests the defaults and the located errors of scenarios with a script.
 
-#![allow(clippy::unwrap_used)]
-
 use crate::suite::definition::model::ResourcePresence;
 use crate::suite::{LoadedFiles, load, validate};
 
