@@ -5,7 +5,6 @@ use super::{StateSpec, is_finished, recorded_tables};
 use crate::checks::Finding;
 use crate::checks::finding::{Tally, format_count};
 use crate::evidence::History;
-use crate::evidence::event::Event;
 use crate::evidence::event::query::QueryResult;
 use crate::names::EvidenceSource;
 use crate::wire::postgres::text::split_statements;
@@ -116,6 +115,7 @@ mod tests {
     use super::super::tests::{history_from, planned_seventh_event, table};
     use super::*;
     use crate::checks::{Finding, FindingResult};
+    use crate::evidence::event::Event;
     use crate::evidence::event::SettleStep;
     use crate::evidence::event::table::{Table, TableKind};
 

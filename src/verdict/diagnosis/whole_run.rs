@@ -23,9 +23,9 @@ pub(super) fn missing_table(trace: &Trace<'_>, serial: &Trace<'_>) -> Option<Lik
 }
 
 fn undefined_table_errors(history: &History) -> impl Iterator<Item = &TracedStep> {
-    history.traced_steps().filter_map(|step| {
-        let TracedAction::SqlError(code) = &step.action else { return None };
-        UNDEFINED_TABLE.contains(&code.as_str()).then_some(step)
+    history.traced_steps().filter(|step| {
+        let TracedAction::SqlError(code) = &step.action else { return false };
+        UNDEFINED_TABLE.contains(&code.as_str())
     })
 }
 
