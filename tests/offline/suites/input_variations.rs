@@ -26,6 +26,8 @@ fn other_spellings_give_the_same_plan() {
         ("deadline_s: 60", "deadline_s: '1 Minute'"),
         ("6000", "6s"),
         ("1000", "1_000"),
+        ("1000", "'1000'"),
+        ("deliveries: 20", "deliveries: \"20\""),
         ("false", "no"),
         ("false", "FALSE"),
         ("[kafka]", "[Kafka]"),
