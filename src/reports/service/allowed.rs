@@ -27,10 +27,10 @@ impl ServiceRun<'_> {
         self.entries_with(|one| one == consequence).iter().any(|entry| entry.risk == risk)
     }
 
-    /// The line that accepts every risk that has prevented a pass. A key can occur only once, so it
+    /// The line that accepts every risk with such a consequence. A key can occur only once, so it
     /// repeats the present entries.
-    pub(super) fn allow_line(&self) -> Option<String> {
-        let missing = self.entries_with(|one| one.is_failure() || one == Consequence::Asks);
+    pub(super) fn allow_line(&self, is_wanted: impl Fn(Consequence) -> bool) -> Option<String> {
+        let missing = self.entries_with(is_wanted);
         let entries = &self.declared_entries() | &missing;
         let texts = Vec::from_iter(entries.iter().map(ToString::to_string));
         (!missing.is_empty()).then(|| format!("allow: {}", yaml_list(texts.iter())))

@@ -8,6 +8,7 @@ use super::result::InconclusiveGroup;
 use crate::checks::service::StateSpec;
 use crate::checks::service::questions::Question;
 use crate::checks::service::risks::Risk;
+use crate::checks::service::risks::policy::Consequence;
 use crate::names::Cause;
 use crate::names::setting_names::SettingNames;
 use crate::verdict::CellReport;
@@ -45,7 +46,8 @@ impl ServiceRun<'_> {
         };
         let mut settings = setting_lines(&check, &questions, keys);
         if questions.iter().any(|question| matches!(question, Question::Risk { .. })) {
-            settings.extend(self.allow_line());
+            // The answer to a question must not also accept a failure.
+            settings.extend(self.allow_line(|consequence| consequence == Consequence::Asks));
         }
         Some(InconclusiveGroup {
             cause: first.cause,

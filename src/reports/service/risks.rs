@@ -155,7 +155,9 @@ impl ServiceRun<'_> {
                 risk,
                 is_denied,
                 consequence,
-                settings: Vec::from_iter(self.allow_line().filter(|_| is_denied)),
+                settings: Vec::from_iter(
+                    self.allow_line(Consequence::prevents_pass).filter(|_| is_denied),
+                ),
                 headline: headline.to_owned(),
                 evidence: group.evidence(),
                 fix: fix.to_owned(),

@@ -89,6 +89,10 @@ impl Consequence {
     pub(crate) fn is_failure(self) -> bool {
         matches!(self, Self::Fails | Self::Denied)
     }
+
+    pub(crate) fn prevents_pass(self) -> bool {
+        self.is_failure() || self == Self::Asks
+    }
 }
 
 impl Defaults {

@@ -3,6 +3,8 @@
 use std::cmp::Ordering;
 
 use super::{Cause, Outcome, Run, value};
+use crate::checks::service::questions::Question;
+use crate::checks::service::risks::policy::{AllowEntry, Consequence};
 use crate::names::setup_failure::SetupFailure;
 use crate::reports::service::explanation::live_finding;
 use crate::reports::service::facts::ServiceFacts;
@@ -85,4 +87,18 @@ fn a_failure_before_any_fault_is_repeated_with_try() {
     run.facts = ServiceFacts::merge([&saved]);
     let text = run.prose();
     assert!(text.contains("Rerun: `ackproof try` with your other options"), "{text}");
+}
+
+#[test]
+fn the_answer_to_a_question_allows_no_failure() {
+    let entry = |text: &str| text.parse::<AllowEntry>().expect("an entry");
+    let mut run = Run::new();
+    run.cell("published-twice").notes.allow_entries.push((entry("tombstone"), Consequence::Fails));
+    let cell = run.cell("replay");
+    (cell.outcome, cell.cause) = (Outcome::Inconclusive, Some(Cause::NothingExamined));
+    cell.notes.allow_entries.push((entry("no-effect"), Consequence::Asks));
+    let observation = String::from("an event has no effect");
+    cell.notes.questions.insert(Question::Risk { entry: entry("no-effect"), observation });
+    let text = run.prose();
+    assert!(text.contains("`allow: [no-effect]`"), "{text}");
 }
