@@ -27,7 +27,7 @@ pub(crate) struct SelectionArguments {
     #[arg(long = "set", value_delimiter = ',')]
     sets: Vec<String>,
     /// Use this set of client library versions from pins.yaml with each server set. Can be
-    /// repeated. Defaults to the versions in each worker's manifest.
+    /// repeated. Defaults to `current`, or else to the versions in each worker's manifest.
     #[arg(long, value_delimiter = ',')]
     clients: Vec<String>,
     /// Publish with this client library in every cell for its broker, regardless of the consumer.

@@ -149,7 +149,7 @@ pub(crate) fn plan_loaded(
 ) -> Result<RunnablePlan, Vec<Problem>> {
     validate(loaded)?;
     let runnable = plan_validated(loaded, workers, request.clone())?;
-    unused_pins::check(loaded, &request, &runnable)?;
+    unused_pins::check(loaded, &request, &runnable, unused_pins::SetOrigin::User)?;
     Ok(runnable)
 }
 

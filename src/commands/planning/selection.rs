@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::cluster::{ExistingCluster, Reason};
-use super::defaults::Suites;
+use super::defaults::{DEFAULT_SET, Suites};
+use super::unused_pins::SetOrigin;
 use super::{RunnablePlan, server_config, unused_pins};
 use crate::commands::error::Error;
 use crate::commands::run_command::RunCommand;
@@ -37,7 +38,7 @@ impl Selection {
         let Some(path) = &self.cluster else { return Ok(self.load_and_plan()?) };
         let suites = self.load_suites();
         let cluster = ExistingCluster::read(path).map_err(Vec::from)?;
-        let mut request = self.request.clone();
+        let mut request = self.request_for(&suites);
         request.asks_cluster_for_features = true;
         let mut runnable = self.plan_with_version_of(&cluster, &suites, request)?;
         runnable.plan = cluster.mark_missing_features(runnable.plan).await?;
@@ -59,16 +60,30 @@ impl Selection {
         runnable: &RunnablePlan,
     ) -> Result<(), Vec<Problem>> {
         server_config::check_selection(&self.request, &runnable.plan)?;
-        unused_pins::check(&suites.loaded, &self.request, runnable)
+        let origin =
+            if self.request.clients.is_empty() { SetOrigin::Default } else { SetOrigin::User };
+        unused_pins::check(&suites.loaded, &self.request_for(suites), runnable, origin)
+    }
+
+    /// The request, with the client set `current` unless the user has chosen another.
+    fn request_for(&self, suites: &Suites) -> Request {
+        let mut request = self.request.clone();
+        let mut pins_files = suites.loaded.pins.iter().map(|read| &read.file);
+        let has_default = pins_files.any(|pins| pins.clients.contains_key(DEFAULT_SET));
+        if request.clients.is_empty() && has_default {
+            request.clients.push(DEFAULT_SET.to_owned());
+        }
+        request
     }
 
     /// For callers that narrow the plan further, and then call [`Self::check_pins`].
     pub(crate) fn plan_unchecked(&self, suites: &Suites) -> Result<RunnablePlan, Vec<Problem>> {
+        let request = self.request_for(suites);
         let Some(path) = &self.cluster else {
-            return suites.plan(self.workers.as_deref(), &self.request);
+            return suites.plan(self.workers.as_deref(), &request);
         };
         let cluster = ExistingCluster::read(path)?;
-        restrict(&cluster, self.plan_with_version_of(&cluster, suites, self.request.clone())?)
+        restrict(&cluster, self.plan_with_version_of(&cluster, suites, request)?)
     }
 
     fn plan_with_version_of(

@@ -8,11 +8,20 @@ use crate::suite::loading::problem::ProblemDetails;
 use crate::suite::validation::rule::Rule;
 use crate::suite::{LoadedFiles, Problem};
 
-/// Warns about each unused pin. A client set is an error if none of its pins applies.
+/// Who has selected the client sets of a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum SetOrigin {
+    User,
+    /// The default set applies to any selection, which may use none of its libraries.
+    Default,
+}
+
+/// Warns about each unused pin. The user's client set is an error if none of its pins applies.
 pub(super) fn check(
     loaded: &LoadedFiles,
     request: &Request,
     runnable: &RunnablePlan,
+    origin: SetOrigin,
 ) -> Result<(), Vec<Problem>> {
     server_config::warn_of_unused_in_pins(loaded, request, &runnable.plan);
     let request = Request {
@@ -28,7 +37,7 @@ pub(super) fn check(
     }
     let mut problems = Vec::new();
     for name in &request.clients {
-        problems.extend(check_client_set(name, loaded, &request, &runnable.plan));
+        problems.extend(check_client_set(name, loaded, &request, &runnable.plan, origin));
     }
     if problems.is_empty() { Ok(()) } else { Err(problems) }
 }
@@ -43,6 +52,7 @@ fn check_client_set(
     loaded: &LoadedFiles,
     request: &Request,
     plan: &Plan,
+    origin: SetOrigin,
 ) -> Option<Problem> {
     let pins = loaded.pins.iter().find_map(|read| read.file.clients.get(name))?;
     let mut reasons = Vec::new();
@@ -60,7 +70,7 @@ fn check_client_set(
     }
     let none_applies = !pins.is_empty() && reasons.len() == pins.len();
     let applies_elsewhere = has_a_worker && is_part_of_larger_run(request, plan);
-    if none_applies && !applies_elsewhere {
+    if origin == SetOrigin::User && none_applies && !applies_elsewhere {
         let message = format!("no pin of the client set `{name}` applies: {}", reasons.join("; "));
         let help = if has_a_worker {
             "select cells that use one of its libraries, or remove it from --clients"

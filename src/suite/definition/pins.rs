@@ -30,8 +30,8 @@ pub struct PinsFile {
     #[serde(default)]
     #[schemars(with = "BTreeMap<Id, Keyed<ServerKind, ServerPin>>")]
     pub sets: BTreeMap<String, BTreeMap<ServerKind, Spanned<String>>>,
-    /// Named sets of client library versions, selected with `--clients`. A library that a set omits
-    /// uses the version in its worker's manifest.
+    /// Named sets of client library versions, selected with `--clients`. The default is `current`.
+    /// A library that a set omits uses the version in its worker's manifest.
     #[serde(default)]
     #[schemars(with = "BTreeMap<Id, BTreeMap<SafeName, Version>>")]
     pub clients: BTreeMap<String, BTreeMap<String, Spanned<String>>>,

@@ -281,6 +281,17 @@ fn the_worker_of_a_pinned_library_is_selected_by_default() {
 }
 
 #[test]
+fn the_current_client_set_is_the_default() {
+    let user = User::new();
+    let pins = "kind: pins\nclients:\n  current: {kafka-clients: 4.1.2}\n  stock: {}\n";
+    fs::write(user.path("pins.yaml"), pins).unwrap();
+    assert_contains(&user.run("plan", 0).stdout, "+kafka-clients-4.1.2");
+    assert_eq!(planned_workers(&user.plan("--clients stock")), ["rust"]);
+    let narrowed = user.run("plan --workers rust", 0);
+    assert_contains(&narrowed.stderr, "no selected worker has kafka-clients");
+}
+
+#[test]
 fn validate_defaults_to_a_local_pins_file() {
     let user = User::new();
     assert_contains(&user.run("validate", 2).stdout, "unreadable-file");
