@@ -5,7 +5,6 @@ pub(crate) mod admission;
 mod capacity;
 pub(crate) mod checkpoint;
 mod cohorts;
-pub(crate) mod external;
 mod head_start;
 mod parking;
 mod planned_unit;

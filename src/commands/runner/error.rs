@@ -4,8 +4,8 @@ use std::io;
 
 use super::pins_lock::LockError;
 use crate::host::env::EnvError;
-use crate::run::execute::external::AccessError;
 use crate::saved::EvidenceError;
+use crate::servers::pool::external::AccessError;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RunError {

@@ -164,7 +164,7 @@ impl<'a> Runner<'a> {
             pins_lock::verify(engine, runnable, options.images, &run_lock.labels(), path).await?;
         }
         let boot = boot_setup(options, settings, &run_lock, engine.clone(), cancel.clone());
-        if let Some(warning) = crate::run::execute::external::check_access(plan, &boot).await? {
+        if let Some(warning) = crate::servers::pool::external::check_access(plan, &boot).await? {
             stderr::warn_once(&warning);
         }
 

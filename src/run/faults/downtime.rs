@@ -4,11 +4,12 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use super::injection::Injection;
-use super::target::{ProbeError, ServerControl};
+use super::target::ServerControl;
 use crate::checks::spec::restart::ShutdownMode;
 use crate::evidence::event::{ContainerState, FaultStage};
 use crate::host::env::EnvError;
 use crate::host::wait;
+use crate::servers::pool::probe_error::ProbeError;
 
 /// The time for a server to become ready again, unless its boot deadline is longer. It does not
 /// depend on the unit's deadline, because later units need the same server.

@@ -9,8 +9,7 @@ use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use super::target::{
-    Outcome, ProbeError, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers,
-    Target,
+    Outcome, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers, Target,
 };
 use crate::checks::spec::cut::{NetworkFault, ServerRole};
 use crate::checks::spec::restart::ShutdownMode;
@@ -24,6 +23,7 @@ use crate::host::env::{EnvError, LockWait, TrafficCounters};
 use crate::host::wait::Deadline;
 use crate::names::{EvidenceSource, Failpoint, ServerKind};
 use crate::servers::brokers::{Attestation, Broker, UnitNames};
+use crate::servers::pool::probe_error::ProbeError;
 use crate::suite::definition::model::Topology;
 
 /// The number of effects of an event, and whether the broker shows its ACK.

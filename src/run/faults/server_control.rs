@@ -10,10 +10,11 @@ use crate::checks::spec::restart::ShutdownMode;
 use crate::evidence::event::ContainerState;
 use crate::host::env::EnvError;
 use crate::host::env::settings::BOOT_DEADLINE;
-use crate::run::faults::target::{ProbeError, ServerControl};
+use crate::run::faults::target::ServerControl;
 use crate::servers::brokers::Attestation;
 use crate::servers::effects::postgres::dump;
 use crate::servers::pool::node::{Node, ObserverClient};
+use crate::servers::pool::probe_error::ProbeError;
 
 #[async_trait]
 impl ServerControl for Node {

@@ -6,13 +6,14 @@ use tokio::sync::Notify;
 use super::Injector;
 use super::downtime::{self, Outage, READY_TIMEOUT, record_version};
 use super::injection::Injection;
-use super::target::{ProbeError, ServerControl, SwapStep, Target};
+use super::target::{ServerControl, SwapStep, Target};
 use crate::checks::spec::cut::{NetworkFault, ServerRole};
 pub(crate) use crate::checks::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeSide};
 use crate::evidence::event::{FaultStage, Process};
 use crate::host::env::EnvError;
 use crate::host::wait;
 use crate::names::pulsar_node::PulsarNode;
+use crate::servers::pool::probe_error::ProbeError;
 
 #[async_trait]
 impl Injector for SwapSpec {

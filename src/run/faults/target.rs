@@ -17,7 +17,8 @@ use crate::evidence::event::{
 use crate::host::env::{EnvError, LockWait, TrafficCounters};
 use crate::host::wait::Deadline;
 use crate::names::pulsar_node::{NodeRole, PulsarNode};
-use crate::servers::brokers::{Attestation, Broker, BrokerError, UnitNames};
+use crate::servers::brokers::{Attestation, Broker, UnitNames};
+use crate::servers::pool::probe_error::ProbeError;
 use crate::suite::definition::model::Topology;
 
 /// A running unit, as its faults see it.
@@ -197,20 +198,6 @@ pub(crate) struct SwapStep<'a> {
     pub steps: usize,
     /// Notified once the container has stopped.
     pub stopped: &'a Notify,
-}
-
-/// Why a probe of a server has no response.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum ProbeError {
-    #[error(transparent)]
-    Broker(#[from] BrokerError),
-    #[error(transparent)]
-    Database(#[from] EnvError),
-    #[error("no response")]
-    NoResponse,
-    /// A server that exited while it started is not probed, so there is nothing to record.
-    #[error("")]
-    NotSent,
 }
 
 /// Controls one server's container, and probes it without going through the proxy.

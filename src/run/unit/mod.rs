@@ -2,6 +2,7 @@
 
 pub(crate) mod activity;
 mod conditions;
+pub(crate) mod confinement;
 pub(crate) mod context;
 pub(crate) mod feed;
 mod frame_buffer;

@@ -6,10 +6,12 @@ mod broker_session;
 mod changes;
 pub(super) mod custom_image;
 mod description;
+pub(crate) mod external;
 pub(crate) mod kept;
 pub(crate) mod node;
 mod nodes;
 pub(crate) mod private_copies;
+pub(crate) mod probe_error;
 pub(crate) mod seeds;
 
 use std::collections::BTreeMap;
@@ -336,7 +338,7 @@ impl Launcher {
     async fn boot(&self, key: ServerKey, suffix: &str) -> BootResult<Server> {
         let setup = &self.setup;
         if let Some(file) = &key.cluster_file {
-            return Ok(crate::run::execute::external::connect(&key, file, setup).await?);
+            return Ok(external::connect(&key, file, setup).await?);
         }
         let engine = setup.engine.as_ref().map_err(Clone::clone)?;
         let images = match &self.seed {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::custom_image::probe_version;
+use super::probe_error::ProbeError;
 use super::{BootSetup, NO_ADDRESSES, broker_kind, interrupted, server_spec};
 use crate::evidence::Recorder;
 use crate::evidence::event::Event;
@@ -20,7 +21,6 @@ use crate::host::wait::{self, Deadline, PollOutcome};
 use crate::names::pulsar_node::{NodeRole, PulsarNode};
 use crate::names::{BrokerKind, EvidenceSource};
 use crate::plan::ServerKey;
-use crate::run::faults::target::ProbeError;
 use crate::servers::brokers::external::ClusterSession;
 use crate::servers::brokers::kafka::known_settings;
 use crate::servers::brokers::kafka::leadership::Leadership;

@@ -9,10 +9,11 @@ use crate::host::env::EnvError;
 use crate::host::wait;
 use crate::plan::server_steps::ServerWideStep;
 use crate::run::faults::downtime::{Outage, READY_TIMEOUT, StageLog, record_version};
-use crate::run::faults::target::{ProbeError, ServerControl};
+use crate::run::faults::target::ServerControl;
 use crate::servers::brokers::BrokerError;
 use crate::servers::brokers::kafka::leadership::{Leadership, Topics};
 use crate::servers::pool::Server;
+use crate::servers::pool::probe_error::ProbeError;
 use crate::suite::definition::server_pin;
 
 /// A script cannot reach its `start_broker` while one of its calls waits for the only broker.

@@ -27,8 +27,8 @@ use crate::host::env::EnvError;
 use crate::names::event_id::ordinal_of;
 use crate::names::{Role, TopicRole};
 use crate::plan::Unit;
-use crate::run::execute::external;
 use crate::run::unit::activity::Stopwatch;
+use crate::run::unit::confinement::confine;
 use crate::run::unit::context::UnitContext;
 use crate::run::unit::supervisor_state::SupervisorState;
 use crate::servers::brokers::UnitNames;
@@ -103,7 +103,7 @@ fn address_of(context: &UnitContext, topic: &str) -> UnitNames {
 pub(crate) fn attach(context: &Arc<UnitContext>, broker: &UnitConnections) {
     if context.unit.state_check().is_some() && context.unit.services().next().is_some() {
         broker.set_adapter(Arc::new(requests::UnitAdapter(Arc::downgrade(context))));
-        external::confine(context);
+        confine(context);
     }
 }
 

@@ -2,23 +2,19 @@
 
 use std::io::{self, Error};
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Instant;
 
+use super::node::Node;
+use super::{BootSetup, Server};
 use crate::checks::format_count;
 use crate::host::containers::image::ResolvedImage;
 use crate::host::env::EnvError;
 use crate::host::wait::millis;
-use crate::names::unique_names::UniqueNames;
-use crate::names::{Cause, EvidenceSource, ServerKind};
+use crate::names::{EvidenceSource, ServerKind};
 use crate::plan::external::{EXTERNAL_SOURCE, ReservedSetting, reject_reserved_setting};
 use crate::plan::{Plan, ServerKey};
-use crate::run::unit::context::{UnitContext, abort};
 use crate::servers::brokers::external::ClusterSession;
 use crate::servers::brokers::external::cluster_file::ClusterFile;
-use crate::servers::brokers::external::fence::Refusal;
-use crate::servers::pool::node::Node;
-use crate::servers::pool::{BootSetup, Server};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AccessError {
@@ -47,7 +43,7 @@ pub(crate) async fn check_access(
     Ok(None)
 }
 
-pub(crate) async fn connect(
+pub(super) async fn connect(
     key: &ServerKey,
     file: &str,
     setup: &BootSetup,
@@ -96,39 +92,6 @@ async fn open(key: &ServerKey, path: &Path, setup: &BootSetup) -> io::Result<Ser
         attested,
         boot_ms: millis(started.elapsed()),
     })
-}
-
-/// On an existing cluster, ends the unit when one of its processes tries to use another name than
-/// the unit's. That request is not forwarded.
-pub(crate) fn confine(context: &Arc<UnitContext>) {
-    let Some(session) = context.server.first_node().session() else { return };
-    // The gateway outlives the unit, and must not keep it alive.
-    let weak_context = Arc::downgrade(context);
-    let on_refusal = Box::new(move |refusal: Refusal| {
-        if let Some(context) = weak_context.upgrade()
-            && !context.progress().is_aborted_at("program")
-        {
-            abort(&context, Cause::NothingExamined, "program", refusal.to_string());
-        }
-    });
-    session.confine(&context.short, &context.tag, on_refusal);
-}
-
-impl UnitContext {
-    /// The text that makes the unit's generated topics and groups unique.
-    pub(crate) fn name_prefix(&self) -> String {
-        self.server.external_prefix(&self.short).unwrap_or_else(|| self.tag.clone())
-    }
-
-    pub(crate) fn unique_names(&self) -> UniqueNames {
-        self.names.unique(&self.unit, &self.name_prefix())
-    }
-
-    /// False for a topic or Kafka group of an existing cluster that is not the unit's own.
-    pub(crate) fn may_use(&self, name: &str) -> bool {
-        let session = self.server.first_node().session();
-        session.is_none_or(|session| name.starts_with(&session.unit_scope(&self.short)))
-    }
 }
 
 impl Server {
