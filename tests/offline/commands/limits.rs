@@ -199,13 +199,14 @@ fn judge_does_not_write_through_a_link_or_into_a_pipe() {
     let dir = passing_run();
     let own_file = tempfile::NamedTempFile::new().unwrap();
     fs::write(own_file.path(), "mine").unwrap();
+    mkfifo(&dir.path().join(".ackproof.lock"), Mode::S_IRWXU).unwrap();
+    run_capped(&dir, "judge DIR").expect_exit_code(0);
+
     for name in ["junit.xml", "index.html"] {
         fs::remove_file(dir.path().join(name)).unwrap();
     }
     symlink(own_file.path(), dir.path().join("junit.xml")).unwrap();
-    for name in ["index.html", ".ackproof.lock"] {
-        mkfifo(&dir.path().join(name), Mode::S_IRWXU).unwrap();
-    }
-    run_capped(&dir, "judge DIR").expect_exit_code(0);
+    mkfifo(&dir.path().join("index.html"), Mode::S_IRWXU).unwrap();
+    run_capped(&dir, "judge DIR").expect_exit_code(3);
     assert_eq!(fs::read_to_string(own_file.path()).unwrap(), "mine");
 }
