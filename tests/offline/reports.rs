@@ -4,6 +4,7 @@
 
 mod diff;
 mod html;
+#[cfg(feature = "servers")]
 mod service_page;
 mod text_escaping;
 mod wording;
