@@ -4,9 +4,11 @@ use super::History;
 use super::event::decision::Decision;
 use super::event::http::HttpCall;
 use super::event::interaction::ObservedInteraction;
+use super::event::names::{Consumed, UsedNames};
 use super::event::query::QueryResult;
 use super::event::refusal::RefusedAddress;
 use super::event::script::ScriptRecord;
+use super::event::setting::UsedSetting;
 use super::event::trace::TracedRequest;
 use super::event::{
     AttestedVersion, CommittedWrite, Event, FaultProbe, FaultStep, PlannedEvent, TracedStep,
@@ -32,6 +34,7 @@ payload_queries! {
     traced_steps: events, Traced(TracedStep);
     committed_writes: events, Committed(CommittedWrite);
     attested_versions: global_events, Attested(AttestedVersion);
+    consumed_inputs: global_events, Consumed(Consumed);
     decisions: global_events, Decided(Decision);
     all_fault_steps: global_events, Fault(FaultStep);
     fault_probes: global_events, Probe(FaultProbe);
@@ -41,4 +44,6 @@ payload_queries! {
     refused_addresses: global_events, Refused(RefusedAddress);
     script_records: global_events, Script(ScriptRecord);
     traced_requests: global_events, Requested(TracedRequest);
+    used_names: global_events, UsedNames(UsedNames);
+    used_settings: global_events, UsedSetting(UsedSetting);
 }

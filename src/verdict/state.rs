@@ -15,7 +15,6 @@ use crate::checks::service::{EventAttribution, StateSpec, expectations, recorded
 use crate::checks::{AlwaysOn, Extent, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::event::names::UsedNames;
 use crate::evidence::event::table::TableKind;
 use crate::evidence::source::HistorySource;
 use crate::names::setting_names::SettingNames;
@@ -225,7 +224,7 @@ fn undeclared_topics(unit: &Unit, history: &History) -> Vec<Caveat> {
     };
     // What a service does with a bad message is not judged.
     let is_judged = unit.role == UnitRole::Subject && !unit.has_bad_message();
-    let written = UsedNames::all_in(history).filter(|_| is_judged).flat_map(|used| &used.written);
+    let written = history.used_names().filter(|_| is_judged).flat_map(|used| &used.written);
     let caveats = written.map(|write| &write.topic).filter_map(|topic| {
         if is_observed_dlq(topic) && !unit.further_dlqs().contains(&topic) {
             Some(Caveat::AssumedDlq { topic: topic.clone() })

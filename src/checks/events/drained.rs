@@ -95,7 +95,7 @@ impl Check for DrainedSpec {
 /// Returns the number of messages in the topics between services.
 fn check_subscriptions(history: &History, tally: &mut Tally, backlog: &mut Vec<String>) -> u64 {
     let mut total = 0;
-    for consumed in Consumed::all_in(history).filter(|consumed| !consumed.is_self_managed) {
+    for consumed in history.consumed_inputs().filter(|consumed| !consumed.is_self_managed) {
         let Consumed { worker, topic, messages, .. } = consumed;
         total += messages;
         (0..*messages).for_each(|_| tally.count_item());

@@ -16,7 +16,6 @@ use crate::checks::queries::{
 use crate::checks::{Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::names::UsedNames;
 use crate::evidence::event::{Event, PlannedEvent, ReadKind};
 use crate::names::{CallOutcome, EvidenceSource, Operation, Position, Role, TopicRole};
 
@@ -210,7 +209,7 @@ fn check_contents(history: &History, tally: &mut Tally) {
 /// Whether a service published to a topic that it reads, for example to retry an event later. Such
 /// a message can have any content.
 pub(crate) fn publishes_to_own_input(history: &History) -> bool {
-    UsedNames::all_in(history).any(|used| {
+    history.used_names().any(|used| {
         let is_read = |topic: &String| used.read.iter().any(|read| read.topic == *topic);
         used.written.iter().any(|write| !write.is_internal && is_read(&write.topic))
     })

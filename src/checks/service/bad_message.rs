@@ -14,7 +14,6 @@ use super::standstill::{Standstill, standstill};
 use super::{Histories, StateSpec, footprints, recorded_tables, rows, topics};
 use crate::checks::queries::{is_timeout, retry_topic_backlog, source_positions};
 use crate::evidence::History;
-use crate::evidence::event::names::UsedNames;
 use crate::evidence::event::table::{Table, events_in};
 use crate::evidence::event::{Event, ReadKind};
 use crate::evidence::secrets::is_generated;
@@ -277,7 +276,7 @@ fn has_amount_of_another(change: &RowChange, history: &History) -> bool {
 
 /// Whether an acknowledged event may still wait in a topic, as in a repartition topic.
 fn has_internal_queue(history: &History) -> bool {
-    let mut written = UsedNames::all_in(history).flat_map(|used| &used.written);
+    let mut written = history.used_names().flat_map(|used| &used.written);
     written.any(|write| write.is_internal && !write.is_compacted)
 }
 

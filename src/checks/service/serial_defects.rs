@@ -6,8 +6,6 @@ use super::risks::Evidence;
 use super::{footprints, recorded_tables};
 use crate::checks::completion::rules::start_up::is_idle_exit;
 use crate::evidence::History;
-use crate::evidence::event::names::UsedNames;
-use crate::evidence::event::setting::UsedSetting;
 use crate::evidence::event::table::{TableKind, events_in};
 use crate::evidence::event::{Event, Process};
 use crate::names::client_setting::ClientSetting;
@@ -16,7 +14,7 @@ use crate::names::interaction::Operation;
 /// Whether the service has handled every event at its first delivery, in none but these groups.
 /// A backlog then shows a wrong or missing ACK.
 pub(crate) fn has_handled_all(history: &History, groups: &[&str]) -> bool {
-    let reads = UsedNames::all_in(history).flat_map(|used| &used.read);
+    let reads = history.used_names().flat_map(|used| &used.read);
     let used_groups = Vec::from_iter(reads.filter_map(|read| read.group.as_deref()));
     let written = events_in(recorded_tables(history).filter(|table| table.kind != TableKind::Dlq));
     !used_groups.is_empty()
@@ -55,7 +53,7 @@ pub(crate) fn may_defer_acks(history: &History) -> bool {
 /// An exit with code 0 before any delivery, of a service that has asked for messages.
 pub(crate) fn idle_exit(history: &History) -> Option<Evidence> {
     let has_subscribed = |process: &Process| {
-        UsedSetting::all_in(history).any(|used| {
+        history.used_settings().any(|used| {
             let is_join = matches!(
                 used.setting,
                 ClientSetting::GroupProtocol(_) | ClientSetting::SubscriptionType(_)

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::scenario::Scenario;
 use crate::evidence::History;
-use crate::evidence::event::setting::UsedSetting;
 use crate::names::BrokerKind;
 use crate::names::client_setting::{ClientSetting, SubscriptionType};
 use crate::suite::definition::handler::EventSelector;
@@ -135,7 +134,7 @@ impl Traffic {
 /// worker have no key, so Pulsar could give two of them with the same keys to different consumers.
 pub(crate) fn is_key_shared(history: &History) -> bool {
     let key_shared = ClientSetting::SubscriptionType(SubscriptionType::KeyShared);
-    UsedSetting::all_in(history).any(|used| used.setting == key_shared)
+    history.used_settings().any(|used| used.setting == key_shared)
 }
 
 /// For the Rust worker. Its Pulsar client cannot compress.

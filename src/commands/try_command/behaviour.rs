@@ -15,7 +15,6 @@ use crate::checks::spec::FaultSpec;
 use crate::commands::generated::scenario::{KEYS, PRODUCER};
 use crate::commands::generated::traffic::is_key_shared;
 use crate::evidence::History;
-use crate::evidence::event::names::Consumed;
 use crate::evidence::event::{Event, FaultStage};
 use crate::names::interaction::Dependency::{Broker, Database, Http};
 use crate::names::interaction::Operation::{
@@ -175,7 +174,7 @@ impl Behaviour {
             Intake::Source | Intake::Other => acknowledges,
             Intake::Requests | Intake::Subscriptions => histories
                 .iter()
-                .flat_map(Consumed::all_in)
+                .flat_map(History::consumed_inputs)
                 .any(|consumed| consumed.worker == worker && !consumed.is_self_managed),
         };
         let ack_delays_ms = service.members().flat_map(|(worker, _)| {

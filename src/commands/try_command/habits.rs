@@ -8,7 +8,6 @@ use crate::checks::completion::limits::{BEYOND_OVERLOAD, GROUP_EVENTS, OWN_PAUSE
 use crate::checks::service::{footprints, recorded_tables};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::event::names::{Consumed, UsedNames};
 use crate::evidence::event::table::{TableKind, events_in};
 use crate::evidence::starvation::Starvation;
 use crate::names::event_id::{event_id, ordinal_of};
@@ -28,7 +27,7 @@ pub(super) fn timeouts_ms(history: &History, wanted: &str) -> Vec<u32> {
 
 /// The later services of a pipeline that read several topics, of which one lacks this event.
 pub(super) fn partly_reached(history: &History, event: u32) -> BTreeSet<String> {
-    let inputs = Vec::from_iter(Consumed::all_in(history).filter(|input| input.messages > 0));
+    let inputs = Vec::from_iter(history.consumed_inputs().filter(|input| input.messages > 0));
     let event = event_id(event);
     let mut workers = BTreeSet::new();
     for input in &inputs {
@@ -44,7 +43,7 @@ pub(super) fn partly_reached(history: &History, event: u32) -> BTreeSet<String> 
 /// Whether a worker consumes a topic to which it has published events. A reader without a group
 /// does not count, because it has no ACK that could come too early.
 pub(super) fn has_inner_topic(history: &History, worker: &str) -> bool {
-    UsedNames::all_in(history).filter(|used| used.worker == worker).any(|used| {
+    history.used_names().filter(|used| used.worker == worker).any(|used| {
         let is_consumed =
             |topic: &str| used.read.iter().any(|read| read.topic == topic && read.group.is_some());
         used.written.iter().any(|written| written.has_events && is_consumed(&written.topic))
@@ -152,6 +151,7 @@ mod tests {
 
     use super::*;
     use crate::evidence::event::PlannedEvent;
+    use crate::evidence::event::names::Consumed;
     use crate::evidence::event::table::{Row, Table};
 
     fn history(events: &[Value]) -> History {

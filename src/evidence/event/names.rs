@@ -5,9 +5,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Event;
-use crate::evidence::History;
-
 /// What one worker read and wrote, in the order of first use.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -18,15 +15,6 @@ pub struct UsedNames {
     /// The groups in `read` that are Kafka share groups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) share_groups: Vec<String>,
-}
-
-impl UsedNames {
-    pub(crate) fn all_in(history: &History) -> impl Iterator<Item = &Self> {
-        history.events().filter_map(|event| match event {
-            Event::UsedNames(used) => Some(used),
-            _ => None,
-        })
-    }
 }
 
 /// A topic that was subscribed to or fetched, even if it did not exist.
@@ -70,13 +58,4 @@ pub struct Consumed {
     pub(crate) backlog: Vec<String>,
     /// Whether the service keeps its position elsewhere. It then has no known backlog.
     pub(crate) is_self_managed: bool,
-}
-
-impl Consumed {
-    pub(crate) fn all_in(history: &History) -> impl Iterator<Item = &Self> {
-        history.global_events().filter_map(|event| match event {
-            Event::Consumed(consumed) => Some(consumed),
-            _ => None,
-        })
-    }
 }

@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Event;
-use crate::evidence::History;
 use crate::names::client_setting::ClientSetting;
 
 /// A fault-free run has one for each distinct setting of each service, and a redrive for the
@@ -13,13 +11,4 @@ use crate::names::client_setting::ClientSetting;
 pub struct UsedSetting {
     pub(crate) worker: String,
     pub(crate) setting: ClientSetting,
-}
-
-impl UsedSetting {
-    pub(crate) fn all_in(history: &History) -> impl Iterator<Item = &Self> {
-        history.global_events().filter_map(|event| match event {
-            Event::UsedSetting(used) => Some(used),
-            _ => None,
-        })
-    }
 }

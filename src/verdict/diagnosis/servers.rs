@@ -3,7 +3,6 @@
 use super::cause::{CauseKind, LikelyCause};
 use super::step::Step;
 use super::trace::Trace;
-use crate::evidence::event::setting::UsedSetting;
 use crate::evidence::event::{Event, FaultStage};
 use crate::names::ServerKind;
 use crate::names::client_setting::ClientSetting;
@@ -33,7 +32,7 @@ pub(super) fn refused_request(
     if major(&path.from)? >= 4 || major(&path.to)? < 4 {
         return None;
     }
-    let requests = UsedSetting::all_in(serial.history).filter_map(|used| {
+    let requests = serial.history.used_settings().filter_map(|used| {
         let ClientSetting::RequestVersion { api, version } = used.setting else { return None };
         let (_, name, oldest) = OLDEST_SERVED.into_iter().find(|(key, ..)| *key == api)?;
         let is_restored = api == JOIN_GROUP && path.to != "4.0.0";

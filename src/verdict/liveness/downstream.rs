@@ -8,11 +8,10 @@ use super::{Activity, Backlog, BacklogEntry, WorkState};
 use crate::checks::completion::limits::CRASH_LOOP_EXITS;
 use crate::checks::completion::rules::stall::proof_time;
 use crate::evidence::History;
-use crate::evidence::event::names::Consumed;
 
 pub(super) fn backlog(history: &History, activity: &Activity<'_>, deadline_s: u32) -> Backlog {
     let mut backlog = Backlog { quiet_ms: activity.quiet_ms, ..Backlog::default() };
-    for consumed in Consumed::all_in(history) {
+    for consumed in history.consumed_inputs() {
         let Some(head) = consumed.backlog.first() else { continue };
         let (state, reason) = classify(
             activity,

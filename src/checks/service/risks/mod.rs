@@ -27,7 +27,6 @@ use super::standstill::Standstill;
 use crate::checks::service::Histories;
 use crate::checks::spec::FaultSpec;
 use crate::evidence::History;
-use crate::evidence::event::names::UsedNames;
 use crate::evidence::event::table::{Table, TableKind, topic_label};
 
 // To add a risk, list it here, assess it in `RiskRun::assess`, choose its default in `policy`, and
@@ -232,7 +231,7 @@ pub(crate) fn assess_coalescing(spec: &StateSpec, history: &History) -> Vec<Asse
         return Vec::new();
     }
     let is_compacted = |label: &String| {
-        let mut written = UsedNames::all_in(history).flat_map(|used| &used.written);
+        let mut written = history.used_names().flat_map(|used| &used.written);
         written.any(|write| write.is_compacted && topic_label(&write.topic) == *label)
     };
     let is_output = |label: &String| {

@@ -3,7 +3,6 @@
 
 use super::{Assessment, Evidence, Risk};
 use crate::evidence::History;
-use crate::evidence::event::setting::UsedSetting;
 use crate::names::client_setting::ClientSetting::{ProducerAcks, ReadsCommitted, StartsAtEarliest};
 
 pub(super) fn assess(risk: Risk, history: &History) -> Assessment {
@@ -17,9 +16,9 @@ pub(super) fn assess(risk: Risk, history: &History) -> Assessment {
         Risk::LeaderAck => (ProducerAcks(1), ProducerAcks(-1), "acks=1"),
         _ => return Assessment::NoEvidence,
     };
-    let mut safe_uses = Vec::from_iter(UsedSetting::all_in(history));
+    let mut safe_uses = Vec::from_iter(history.used_settings());
     safe_uses.retain(|used| used.setting == safe);
-    let mut risky_uses = Vec::from_iter(UsedSetting::all_in(history));
+    let mut risky_uses = Vec::from_iter(history.used_settings());
     risky_uses.retain(|used| used.setting == risky);
     // With both values, the risky one may be that of a framework's client for its own topics.
     let has_both = |worker: &str| safe_uses.iter().any(|used| used.worker == worker);

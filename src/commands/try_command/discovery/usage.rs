@@ -128,7 +128,7 @@ impl Usage {
 
 /// A topic that another worker reads is not internal.
 fn unmark_shared_topics(used: &mut UsedNames, history: &History) {
-    for other in UsedNames::all_in(history).filter(|other| other.worker != used.worker) {
+    for other in history.used_names().filter(|other| other.worker != used.worker) {
         for written in &mut used.written {
             written.is_internal &= other.read.iter().all(|read| read.topic != written.topic);
         }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use super::{Change, VersionRuns};
 use crate::evidence::History;
-use crate::evidence::event::setting::UsedSetting;
 use crate::evidence::event::{AttestedComponent, Event};
 use crate::names::ServerKind;
 use crate::names::client_setting::ClientSetting;
@@ -56,7 +55,7 @@ pub(super) fn find(old: &VersionRuns<'_>, new: &VersionRuns<'_>) -> Vec<Change> 
 fn request_versions(runs: &VersionRuns<'_>) -> BTreeSet<(i16, i16)> {
     let mut requests = BTreeSet::new();
     for history in runs.histories() {
-        for used in UsedSetting::all_in(history) {
+        for used in history.used_settings() {
             if let ClientSetting::RequestVersion { api, version } = used.setting {
                 requests.insert((api, version));
             }

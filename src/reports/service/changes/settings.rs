@@ -6,7 +6,6 @@ use std::mem::discriminant;
 use super::{Change, VersionRuns};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::event::setting::UsedSetting;
 use crate::names::client_setting::{ClientSetting, GroupProtocol};
 
 /// The timeouts are in milliseconds.
@@ -109,7 +108,8 @@ fn settings_in(history: &History) -> Vec<WorkerSetting> {
 /// only that one.
 fn timeouts(history: &History, worker: &str, timeouts_ms: &[u32]) -> Vec<Setting> {
     let consumer_protocol = ClientSetting::GroupProtocol(GroupProtocol::Consumer);
-    let has_consumer_protocol = UsedSetting::all_in(history)
+    let has_consumer_protocol = history
+        .used_settings()
         .any(|used| used.worker == worker && used.setting == consumer_protocol);
     match *timeouts_ms {
         [session, rebalance] => {

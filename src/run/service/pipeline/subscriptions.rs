@@ -102,7 +102,7 @@ impl Reader<'_> {
 
 /// Starts each group in steady state, so that it misses no message that precedes its first fetch.
 pub(crate) async fn prepare(context: &UnitContext, references: &[History]) -> Result<(), EnvError> {
-    for consumed in references.iter().flat_map(Consumed::all_in) {
+    for consumed in references.iter().flat_map(History::consumed_inputs) {
         if consumed.is_self_managed {
             state_of(context).self_managed.insert(consumed.worker.clone());
         }

@@ -5,7 +5,6 @@ use super::spelling::{find_setting, is_dlq, topic_setting};
 use super::{address_of, find_backlog, manages_topics, reads, state_of, writes};
 use crate::checks::service::error_topics::{Purpose, purpose_of};
 use crate::evidence::History;
-use crate::evidence::event::names::UsedNames;
 use crate::host::env::EnvError;
 use crate::host::wait::PollOutcome;
 use crate::names::BrokerKind;
@@ -125,7 +124,7 @@ pub(super) async fn commit_initial_offsets(
 fn retry_subscriptions(context: &UnitContext, references: &[History]) -> Vec<(String, String)> {
     let UnitContext { unit, names, .. } = context;
     let mut subscriptions = Vec::new();
-    for used in references.iter().take(1).flat_map(UsedNames::all_in) {
+    for used in references.iter().take(1).flat_map(History::used_names) {
         for read in &used.read {
             let Some(group) = &read.group else { continue };
             let is_listed = |topics: &[String]| topics.iter().skip(1).any(|one| *one == read.topic);

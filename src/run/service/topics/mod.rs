@@ -113,7 +113,7 @@ pub(super) async fn prepare(context: &UnitContext, references: &[History]) -> Re
         return Ok(());
     }
     if !context.unit.is_reference() {
-        let records = references.iter().flat_map(UsedNames::all_in);
+        let records = references.iter().flat_map(History::used_names);
         let written = records.flat_map(|used| &used.written).map(|write| write.topic.clone());
         state_of(context.supervisor()).usual_writes = Some(written.collect());
     }

@@ -17,7 +17,6 @@ use crate::checks::service::recorded_tables;
 use crate::checks::spec::FaultSpec;
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
-use crate::evidence::event::names::{Consumed, UsedNames};
 use crate::evidence::event::table::topic_label;
 use crate::names::interaction::Operation;
 
@@ -38,7 +37,7 @@ pub(crate) enum BlameReason {
 
 impl Blame {
     pub(super) fn for_stall(history: &History) -> Option<Self> {
-        let mut behind = Consumed::all_in(history).filter(|one| !one.backlog.is_empty());
+        let mut behind = history.consumed_inputs().filter(|one| !one.backlog.is_empty());
         let first = behind.next()?;
         behind.all(|other| other.worker == first.worker).then(|| Self {
             service: first.worker.clone(),
@@ -115,7 +114,7 @@ impl<'a> Pipeline<'a> {
 
     /// The labels of the topics that a service reads.
     fn inputs(&self, service: &str) -> Vec<String> {
-        let own = UsedNames::all_in(self.fault_free.history).filter(|used| used.worker == service);
+        let own = self.fault_free.history.used_names().filter(|used| used.worker == service);
         own.flat_map(|used| &used.read).map(|read| topic_label(&read.topic)).collect()
     }
 

@@ -8,7 +8,6 @@ use super::super::trace::sql_changes;
 use crate::checks::service::changes::TableChanges;
 use crate::checks::service::failed_requests::request_in_flight;
 use crate::evidence::History;
-use crate::evidence::event::names::UsedNames;
 use crate::evidence::event::table::{TableKind, topic_label};
 use crate::evidence::event::trace::{RequestTarget, TracedAction};
 use crate::evidence::event::{CommittedWrite, Event, Process};
@@ -31,7 +30,7 @@ impl Output<'_> {
 
 /// A traced publish lacks the Pulsar namespace that its table may have.
 fn label_of(history: &History, local_name: &str) -> String {
-    let written = UsedNames::all_in(history).flat_map(|used| &used.written);
+    let written = history.used_names().flat_map(|used| &used.written);
     let mut names = written.map(|write| write.topic.as_str());
     let full_name = names.find(|name| name.rsplit('/').next() == Some(local_name));
     topic_label(full_name.unwrap_or(local_name))
