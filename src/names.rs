@@ -17,6 +17,7 @@ pub(crate) mod message_time;
 mod position;
 pub(crate) mod properties;
 pub(crate) mod pulsar_node;
+pub(crate) mod release;
 pub(crate) mod semantics;
 pub(crate) mod setting_names;
 pub(crate) mod setup_failure;
