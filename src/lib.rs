@@ -39,6 +39,9 @@ mod checks;
 mod suite;
 
 #[cfg(not(checks_only))]
+mod defects;
+
+#[cfg(not(checks_only))]
 mod plan;
 
 #[cfg(not(checks_only))]

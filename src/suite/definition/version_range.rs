@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 const MAX_PARTS: usize = 4;
 
 /// The numbers of a version. Omitted parts are zero.
-type VersionNumbers = [u64; MAX_PARTS];
+pub(crate) type VersionNumbers = [u64; MAX_PARTS];
 
 /// Help text for an invalid range.
 pub(crate) const RANGE_HELP: &str = "use a quoted range such as `<6.10`, `>=4.1, <4.3` or `<=4.2` \
@@ -152,7 +152,7 @@ fn parse_leading_numbers(version: &str) -> Option<VersionNumbers> {
 }
 
 /// Parses a string of only dotted numbers, and counts them.
-fn parse_numbers(text: &str) -> Option<(VersionNumbers, usize)> {
+pub(crate) fn parse_numbers(text: &str) -> Option<(VersionNumbers, usize)> {
     let mut numbers = [0; MAX_PARTS];
     let mut part_count = 0;
     for part in text.split('.') {
