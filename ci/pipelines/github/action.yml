@@ -42,7 +42,7 @@ runs:
 
     # Caches images, workers and the runner. The key changes daily; the newest entry is restored.
     - id: cache
-      uses: actions/cache/restore@v5
+      uses: actions/cache/restore@v6
       with:
         path: |
           ~/.cache/ackproof
@@ -92,7 +92,7 @@ runs:
     # actions/cache would save only if the job succeeds. An entry cannot be replaced, so an unfinished
     # build must not take the day's key.
     - if: ${{ !cancelled() && steps.run.outputs.built && steps.cache.outputs.cache-hit != 'true' }}
-      uses: actions/cache/save@v5
+      uses: actions/cache/save@v6
       with:
         path: |
           ~/.cache/ackproof

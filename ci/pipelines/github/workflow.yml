@@ -5,7 +5,7 @@ jobs:
   ackproof:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - uses: OWNER/ackproof/ci/pipelines/github@REF
         with:
           arguments: |

@@ -2,7 +2,11 @@
 ackproof:
   image: docker:cli
   services: ['docker:dind']
-  variables: {DOCKER_HOST: 'tcp://docker:2375', DOCKER_TLS_CERTDIR: ''}
+  variables:
+    DOCKER_HOST: tcp://docker:2376
+    DOCKER_TLS_CERTDIR: /certs
+    DOCKER_TLS_VERIFY: '1'
+    DOCKER_CERT_PATH: /certs/client
   script:
     # Add a nightly pipeline schedule, which runs all default scenarios.
     - if [ "$CI_PIPELINE_SOURCE" != schedule ]; then quick=yes; fi

@@ -2,7 +2,11 @@
 ackproof-shard:
   image: docker:cli
   services: ['docker:dind']
-  variables: {DOCKER_HOST: 'tcp://docker:2375', DOCKER_TLS_CERTDIR: ''}
+  variables:
+    DOCKER_HOST: tcp://docker:2376
+    DOCKER_TLS_CERTDIR: /certs
+    DOCKER_TLS_VERIFY: '1'
+    DOCKER_CERT_PATH: /certs/client
   parallel: 2
   script:
     - >-

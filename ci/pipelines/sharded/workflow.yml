@@ -11,7 +11,7 @@ jobs:
       matrix:
         shard: [1, 2]
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - uses: OWNER/ackproof/ci/pipelines/github@REF
         with:
           name: shard-${{ matrix.shard }}

@@ -32,7 +32,7 @@ jobs:
     if: inputs.old != ''
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: {persist-credentials: false}
       # If the service does not run from a Compose file, build it here.
       - uses: OWNER/ackproof/ci/pipelines/github@REF
@@ -50,7 +50,7 @@ jobs:
     if: github.event_name == 'pull_request'
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: {path: new, fetch-depth: 2, persist-credentials: false}
       # A pull request is checked out as a merge, whose first parent is the target branch.
       - run: git -C new worktree add --detach ../old HEAD^1
