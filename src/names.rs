@@ -4,6 +4,7 @@
 pub(crate) mod action;
 pub(crate) mod address;
 pub(crate) mod client_setting;
+pub(crate) mod client_software;
 pub(crate) mod erased;
 pub(crate) mod event_id;
 pub(crate) mod id_scope;

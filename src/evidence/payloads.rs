@@ -13,6 +13,8 @@ use super::event::trace::TracedRequest;
 use super::event::{
     AttestedVersion, CommittedWrite, Event, FaultProbe, FaultStep, PlannedEvent, TracedStep,
 };
+use crate::names::client_setting::ClientSetting;
+use crate::names::client_software::Library;
 
 /// Each entry has a query's name, the records that it searches, and its variant of [`Event`].
 macro_rules! payload_queries {
@@ -46,4 +48,14 @@ payload_queries! {
     traced_requests: global_events, Requested(TracedRequest);
     used_names: global_events, UsedNames(UsedNames);
     used_settings: global_events, UsedSetting(UsedSetting);
+}
+
+impl History {
+    /// The name of each service with each of its client libraries. Only fault-free runs have them.
+    pub(crate) fn client_libraries(&self) -> impl Iterator<Item = (&str, Library)> {
+        self.used_settings().filter_map(|used| match &used.setting {
+            ClientSetting::Software(software) => Some((used.worker.as_str(), software.library())),
+            _ => None,
+        })
+    }
 }

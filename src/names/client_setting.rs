@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::client_software::Software;
+
 /// One version or setting that a client has used.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
@@ -13,6 +15,8 @@ pub(crate) enum ClientSetting {
     },
     /// The version of Pulsar's protocol that the client announces when it connects.
     ProtocolVersion(u64),
+    /// Each connection has one, so a history without any is from a release that recorded none.
+    Software(Software),
     GroupProtocol(GroupProtocol),
     /// In the order of preference. Empty if the broker chooses.
     Assignors(Vec<String>),

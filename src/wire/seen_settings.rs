@@ -19,6 +19,10 @@ impl SeenSettings {
         }
     }
 
+    pub(super) fn has_software(&self) -> bool {
+        self.settings.iter().any(|setting| matches!(setting, ClientSetting::Software(_)))
+    }
+
     pub(super) fn take_new(&mut self) -> Vec<ClientSetting> {
         let start = std::mem::replace(&mut self.taken, self.settings.len());
         self.settings[start..].to_vec()

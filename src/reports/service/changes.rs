@@ -192,6 +192,7 @@ fn setting_name(setting: &Setting) -> String {
             return kafka_api_name(*api).map_or_else(|| format!("API {api}"), str::to_owned);
         }
         Setting::Client(ClientSetting::ProtocolVersion(_)) => "Pulsar protocol version",
+        Setting::Client(ClientSetting::Software(_)) => "client",
         Setting::Client(ClientSetting::GroupProtocol(_)) => "group protocol",
         Setting::Client(ClientSetting::Assignors(_)) => "assignors",
         Setting::Client(ClientSetting::StaticMembership(_)) => "group membership",
@@ -214,6 +215,7 @@ fn setting_value(setting: &Setting) -> String {
     match client_setting {
         ClientSetting::RequestVersion { version, .. } => format!("v{version}"),
         ClientSetting::ProtocolVersion(version) => version.to_string(),
+        ClientSetting::Software(software) => escape_line(&software.library().to_string()),
         ClientSetting::GroupProtocol(protocol) => serialized_name(protocol),
         ClientSetting::Assignors(names) if names.is_empty() => String::from("the broker's default"),
         ClientSetting::Assignors(names) => escape_line(&names.join(",")),

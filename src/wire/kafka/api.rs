@@ -50,7 +50,8 @@ impl Api {
             OFFSET_COMMIT => 8,
             OFFSET_FETCH | JOIN_GROUP | LIST_OFFSETS => 6,
             HEARTBEAT | LEAVE_GROUP | SYNC_GROUP | OFFSET_FOR_LEADER_EPOCH => 4,
-            END_TXN
+            API_VERSIONS
+            | END_TXN
             | TXN_OFFSET_COMMIT
             | ADD_PARTITIONS_TO_TXN
             | ADD_OFFSETS_TO_TXN

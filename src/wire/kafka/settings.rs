@@ -1,9 +1,11 @@
-//! Reads the version of a request, and the settings in its body. `rest` is the frame after
-//! its correlation id.
+//! Reads the version of a request, its client's name, and the settings in its body. `rest` is the
+//! frame after its correlation id.
 
 use super::api::{self, Api};
 use super::body::BodyReader;
 use crate::names::client_setting::{ClientSetting, GroupProtocol};
+use crate::names::client_software::Software;
+use crate::wire::primitives::take;
 use crate::wire::seen_settings::SeenSettings;
 
 /// No API has as many versions.
@@ -30,6 +32,30 @@ pub(super) fn note_request(api: Api, rest: &[u8], seen: &mut SeenSettings) {
     for setting in body_settings(api, rest).unwrap_or_default() {
         seen.note(setting);
     }
+    let mut software = announced_software(api, rest);
+    if software.is_none() && !seen.has_software() {
+        software = client_id(api, rest).map(Software::of_client_id);
+    }
+    if let Some(software) = software {
+        seen.note(ClientSetting::Software(software));
+    }
+}
+
+fn announced_software(api: Api, rest: &[u8]) -> Option<Software> {
+    if api.key != api::API_VERSIONS || api.version < 3 {
+        return None;
+    }
+    let mut body = BodyReader::of_request(api, rest)?;
+    let name = body.string()?;
+    let version = body.string()?;
+    Some(Software::of_api_versions(name, version))
+}
+
+/// Empty if it is null.
+fn client_id(api: Api, rest: &[u8]) -> Option<&[u8]> {
+    let mut header = BodyReader { rest, api };
+    let length = usize::try_from(header.i16()?).unwrap_or(0);
+    take(&mut header.rest, length)
 }
 
 fn body_settings(api: Api, rest: &[u8]) -> Option<Vec<ClientSetting>> {
@@ -105,7 +131,8 @@ mod tests {
 
     use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
     use kafka_protocol::messages::{
-        ConsumerGroupHeartbeatRequest, FetchRequest, JoinGroupRequest, ProduceRequest, TopicName,
+        ApiVersionsRequest, ConsumerGroupHeartbeatRequest, FetchRequest, JoinGroupRequest,
+        ProduceRequest, TopicName,
     };
     use kafka_protocol::protocol::Request;
 
@@ -158,6 +185,41 @@ mod tests {
         note_request(Api { key: 19, version: 0 }, &[], &mut seen);
         note_request(Api { key: 65, version: i16::from_be_bytes(*b"nn") }, &[], &mut seen);
         assert_eq!(seen.take_new(), [ClientSetting::RequestVersion { api: 19, version: 0 }]);
+    }
+
+    #[test]
+    fn api_versions_names_the_client_from_version_3() {
+        let request = ApiVersionsRequest::default()
+            .with_client_software_name("kgo".into())
+            .with_client_software_version("v1.22.6".into());
+        for version in 3..=4 {
+            let expected = Software::of_api_versions(b"kgo", b"v1.22.6");
+            assert_eq!(parsed(&request, version, announced_software), Some(expected));
+        }
+        assert_eq!(parsed(&ApiVersionsRequest::default(), 2, announced_software), None);
+    }
+
+    #[test]
+    fn a_client_id_counts_only_if_the_connection_names_no_software() {
+        let libraries = |requests: &[(i16, &[u8])]| {
+            let mut seen = SeenSettings::default();
+            for (version, rest) in requests {
+                note_request(Api { key: api::API_VERSIONS, version: *version }, rest, &mut seen);
+            }
+            Vec::from_iter(seen.take_new().into_iter().filter_map(|setting| match setting {
+                ClientSetting::Software(software) => Some(software.library().to_string()),
+                _ => None,
+            }))
+        };
+        let confluent = b"\0\x07rdkafka\0\x17confluent-kafka-python\x162.16.2-rdkafka-2.16.0\0";
+        assert_eq!(
+            libraries(&[(3, confluent), (0, b"\0\x07rdkafka")]),
+            ["confluent-kafka 2.16.2 with librdkafka 2.16.0"]
+        );
+        assert_eq!(libraries(&[(0, b"\0\x0faiokafka-0.15.0")]), ["aiokafka 0.15.0"]);
+        let unnamed = ["a client that sends no name or version"];
+        assert_eq!(libraries(&[(0, b"\0\x07billing")]), unnamed);
+        assert_eq!(libraries(&[(0, b"\xff\xff")]), unnamed);
     }
 
     #[test]

@@ -1,10 +1,12 @@
-//! Reads the protocol version and the subscription settings that a client chooses.
+//! Reads a client's name and protocol version, and the subscription settings that it chooses.
 
 use super::Field;
 use super::command::{CONNECT, SUBSCRIBE};
-use super::protobuf::varint_field;
+use super::protobuf::{bytes_fields, varint_field};
 use crate::names::client_setting::{ClientSetting, SubscriptionType};
+use crate::names::client_software::Software;
 
+const CLIENT_VERSION: u64 = 1;
 const PROTOCOL_VERSION: u64 = 4;
 const SUBSCRIPTION_TYPE: u64 = 3;
 const DURABLE: u64 = 8;
@@ -15,7 +17,9 @@ pub(super) fn of_command(command_type: u64, body: &[Field<'_>]) -> Option<Vec<Cl
     match command_type {
         CONNECT => {
             let version = varint_field(body, PROTOCOL_VERSION).unwrap_or(0);
-            Some(vec![ClientSetting::ProtocolVersion(version)])
+            let client_version = bytes_fields(body, CLIENT_VERSION).next();
+            let software = client_version.map_or(Software::Unnamed, Software::of_pulsar);
+            Some(vec![ClientSetting::ProtocolVersion(version), ClientSetting::Software(software)])
         }
         // A reader's subscription is not durable, and its type is not the user's choice.
         SUBSCRIBE if varint_field(body, DURABLE) != Some(0) => {
@@ -39,12 +43,14 @@ pub(super) fn of_command(command_type: u64, body: &[Field<'_>]) -> Option<Vec<Cl
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::pulsar::protobuf::Value;
+    use crate::wire::pulsar::protobuf::{Value, decode_fields};
 
     #[test]
     fn a_client_announces_its_version_and_the_type_of_a_durable_subscription() {
-        let connect = [(PROTOCOL_VERSION, Value::Number(21))];
-        assert_eq!(of_command(CONNECT, &connect), Some(vec![ClientSetting::ProtocolVersion(21)]));
+        let connect = decode_fields(b"\x0a\x11Pulsar-CPP-v4.2.0\x20\x15").unwrap();
+        let software = ClientSetting::Software(Software::Pulsar(String::from("Pulsar-CPP-v4.2.0")));
+        let announced = vec![ClientSetting::ProtocolVersion(21), software];
+        assert_eq!(of_command(CONNECT, &connect), Some(announced));
         let mut subscribe = vec![(SUBSCRIPTION_TYPE, Value::Number(3))];
         let key_shared = ClientSetting::SubscriptionType(SubscriptionType::KeyShared);
         let expected =

@@ -91,6 +91,10 @@ fn settings_in(history: &History) -> Vec<WorkerSetting> {
     let mut settings = Vec::new();
     for event in history.global_events() {
         let (worker, values) = match event {
+            // A comparison names the clients whether or not they differ.
+            Event::UsedSetting(used) if matches!(used.setting, ClientSetting::Software(_)) => {
+                continue;
+            }
             Event::UsedSetting(used) => (&used.worker, vec![Setting::Client(used.setting.clone())]),
             Event::GroupTimeouts { worker, timeouts_ms } => {
                 (worker, timeouts(history, worker, timeouts_ms))
