@@ -31,6 +31,36 @@ pub(crate) enum ClientSetting {
     ProducerAcks(i16),
     /// The client has begun a TLS handshake, which the broker does not answer.
     Tls,
+    Traffic(TrafficFact),
+}
+
+/// Something that a known defect needs, and that a connection has shown. Unlike the other settings,
+/// it depends on the scenario, so its absence shows nothing. The protocol is Pulsar's unless named.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum TrafficFact {
+    /// On either broker, a send began before the result of an earlier one.
+    ConcurrentSends,
+    /// An entry with several messages was sent or received.
+    Batch,
+    Chunk,
+    Zlib,
+    DelayedDelivery,
+    /// The client library itself has published a dead letter.
+    DeadLetterPolicy,
+    RetryTopic,
+    /// After a nack or an ACK timeout, or by an explicit call.
+    RedeliveryRequest,
+    CumulativeAck,
+    BatchIndexAck,
+    AckReceipt,
+    Seek,
+    Transaction,
+    PartitionedSubscription,
+    /// The broker's deduplication has dropped a message.
+    DuplicateDropped,
+    /// Kafka has responded to `OffsetFetch` with `NOT_COORDINATOR`.
+    OffsetFetchMisdirected,
 }
 
 /// The protocol with which a member joins a Kafka group.

@@ -1,6 +1,6 @@
 //! Records the request versions and settings of the services in a fault-free run. Some are risks,
 //! and two versions of a service are compared by them. A redriver has no such run, so its
-//! initial position is recorded wherever it runs.
+//! initial position is recorded wherever it runs. So are the facts that known defects need.
 
 use std::sync::Arc;
 
@@ -9,13 +9,13 @@ use parking_lot::Mutex;
 use crate::evidence::event::setting::UsedSetting;
 use crate::evidence::event::{Event, Process};
 use crate::names::Role;
-use crate::names::client_setting::ClientSetting;
+use crate::names::client_setting::{ClientSetting, TrafficFact};
 use crate::run::unit::context::UnitContext;
 use crate::servers::proxy::UnitConnections;
 
 pub(crate) fn attach(context: &Arc<UnitContext>, broker: &UnitConnections) {
     let is_reference = context.unit.is_reference();
-    if !is_reference && context.unit.workers.values().all(|spec| spec.role != Role::Redriver) {
+    if context.unit.workers.values().all(|spec| spec.program.is_none()) {
         return;
     }
     // The proxy outlives the unit, and must not keep it alive.
@@ -28,7 +28,10 @@ pub(crate) fn attach(context: &Arc<UnitContext>, broker: &UnitConnections) {
         }
         let is_redrive_position = matches!(setting, ClientSetting::StartsAtEarliest(_))
             && context.role(process) == Some(Role::Redriver);
-        if !is_reference && !is_redrive_position {
+        // A send whose result a fault has withheld would look concurrent with the next one.
+        let is_sound_under_faults =
+            matches!(setting, ClientSetting::Traffic(fact) if fact != TrafficFact::ConcurrentSends);
+        if !is_reference && !is_redrive_position && !is_sound_under_faults {
             return;
         }
         let used = UsedSetting { worker: context.worker_name(process).to_owned(), setting };

@@ -33,7 +33,7 @@ use super::primitives::take_array;
 use super::seen_settings::SeenSettings;
 use super::{Direction, Dissector, ParsedFrame};
 use crate::names::ACK;
-use crate::names::client_setting::ClientSetting;
+use crate::names::client_setting::{ClientSetting, TrafficFact};
 use crate::names::interaction::Operation;
 use crate::wire::operation::{
     Exchange, FrameOperation, Meaning, PartitionChange, PartitionStep, ShareStep, Side, Status,
@@ -41,6 +41,7 @@ use crate::wire::operation::{
 
 /// Bounds the state of a connection. Some requests never get a response (`Produce` with `acks=0`).
 const PENDING_MAX: usize = 1 << 14;
+const NOT_COORDINATOR: i16 = 16;
 
 pub(super) fn frame_kinds() -> impl Iterator<Item = String> {
     let names = (0..api::KEY_LIMIT).filter_map(api::name);
@@ -151,6 +152,7 @@ impl KafkaDissector {
         match api.key {
             FETCH => fetches = self.note_fetch(api, rest, index),
             PRODUCE => {
+                self.note_concurrent_publish();
                 operations = body::publishes(api, rest, index).unwrap_or_default();
                 events.extend(operations.iter().flat_map(|publish| publish.events.clone()));
             }
@@ -200,6 +202,15 @@ impl KafkaDissector {
         })
     }
 
+    /// A publish with `acks=0` stays pending, but awaits no result.
+    fn note_concurrent_publish(&mut self) {
+        let Some((_, previous)) = self.pending.last_key_value() else { return };
+        let awaits_result = previous.operations.iter().any(|one| one.side == Side::Request);
+        if previous.api.key == PRODUCE && awaits_result {
+            self.settings.note(ClientSetting::Traffic(TrafficFact::ConcurrentSends));
+        }
+    }
+
     fn note_fetch(&mut self, api: Api, rest: &[u8], index: &EventIndex) -> Vec<PartitionChange> {
         if self.fetch_offsets.len() > PENDING_MAX {
             self.fetch_offsets.clear();
@@ -241,6 +252,9 @@ impl KafkaDissector {
                 Status::Succeeded => index.pending_commits(&transactional_id).clear(),
                 _ => commits.clear(),
             },
+            api::OFFSET_FETCH if status == Status::Failed(NOT_COORDINATOR) => {
+                self.settings.note(ClientSetting::Traffic(TrafficFact::OffsetFetchMisdirected));
+            }
             METADATA => metadata::index_topic_names(api, rest, index).unwrap_or_default(),
             _ => {}
         }

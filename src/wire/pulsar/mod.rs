@@ -11,6 +11,7 @@ mod operations;
 pub(crate) mod protobuf;
 pub(super) mod publish;
 mod settings;
+mod traffic;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -30,7 +31,7 @@ use super::operation::Meaning;
 use super::primitives::{lossy_string, take, take_length, take_varint};
 use super::seen_settings::SeenSettings;
 use super::{Direction, Dissector, EVENT_ID_HEADER, ParsedFrame, Resource};
-use crate::names::client_setting::ClientSetting;
+use crate::names::client_setting::{ClientSetting, TrafficFact};
 
 /// Bounds each map of a connection, because a response or an ACK may never arrive.
 const PENDING_MAX: usize = 1 << 16;
@@ -55,6 +56,7 @@ pub(super) struct PulsarDissector {
     operations: operations::Translator,
     requests: exchanges::PendingRequests,
     settings: SeenSettings,
+    traffic: traffic::TrafficReader,
 }
 
 impl Dissector for PulsarDissector {
@@ -76,7 +78,7 @@ impl Dissector for PulsarDissector {
             SEND => {
                 let producer = varint_field(&body, field::send::PRODUCER_ID)?;
                 let events = message_events(rest, index.generated_ids()).unwrap_or_default();
-                insert_bounded(&mut self.pending_sends, (producer, id?), events.clone());
+                self.start_send(producer, id?, events.clone());
                 events
             }
             SEND_RECEIPT | SEND_ERROR => {
@@ -104,6 +106,7 @@ impl Dissector for PulsarDissector {
         for setting in settings::of_command(command_type, &body).unwrap_or_default() {
             self.settings.note(setting);
         }
+        self.traffic.note(command_type, &body, rest, &mut self.settings);
         let resources = named_resources(command_type, &body);
         let exchange = match direction {
             Direction::ToServer => self.requests.on_request(command_type, &body),
@@ -155,6 +158,15 @@ impl Dissector for PulsarDissector {
 }
 
 impl PulsarDissector {
+    fn start_send(&mut self, producer: u64, sequence_id: u64, events: Vec<String>) {
+        // The chunks of one message share their sequence id.
+        let mut earlier = self.pending_sends.range((producer, 0)..(producer, sequence_id));
+        if earlier.next().is_some() {
+            self.settings.note(ClientSetting::Traffic(TrafficFact::ConcurrentSends));
+        }
+        insert_bounded(&mut self.pending_sends, (producer, sequence_id), events);
+    }
+
     /// The events that a `Message` delivers.
     fn deliver(
         &mut self,

@@ -95,6 +95,10 @@ fn settings_in(history: &History) -> Vec<WorkerSetting> {
             Event::UsedSetting(used) if matches!(used.setting, ClientSetting::Software(_)) => {
                 continue;
             }
+            // These come and go with timing, and none replaces another.
+            Event::UsedSetting(used) if matches!(used.setting, ClientSetting::Traffic(_)) => {
+                continue;
+            }
             Event::UsedSetting(used) => (&used.worker, vec![Setting::Client(used.setting.clone())]),
             Event::GroupTimeouts { worker, timeouts_ms } => {
                 (worker, timeouts(history, worker, timeouts_ms))
