@@ -21,11 +21,11 @@ jobs:
       # The binaries need the glibc of the build machine, so keep this equal to the runners.
       BASE: ubuntu:24.04
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: rustup update stable
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       - run: sudo apt-get -q update && sudo apt-get -q install -y protobuf-compiler
