@@ -233,7 +233,7 @@ mod extended {
     #[test]
     #[ignore = "needs a container engine"]
     fn a_server_that_never_becomes_ready_is_inconclusive() {
-        docker(&["tag", "ackproof/base-jre:bookworm-17", "ackproof/postgres:17.98"]);
+        docker(&["tag", "ackproof/base-jre:25", "ackproof/postgres:17.98"]);
         let output = run_with_env(
             &[
                 "run",

@@ -63,6 +63,34 @@ fn pulsar_has_the_jvm_flags_of_its_upstream_version() {
 }
 
 #[test]
+fn pulsar_5_has_its_upstream_flags_for_netty_and_java_25() {
+    for (version, is_since_5) in [("3.0.7", false), ("4.2.4", false), ("5.0.2", true)] {
+        let command = pulsar_command(version, "");
+        for flag in ["-Dio.netty.allocator.type=adaptive", "-XX:+UseCompactObjectHeaders"] {
+            assert_eq!(has_flag(&command, flag), is_since_5, "{version}: {flag}");
+        }
+    }
+}
+
+/// The expected versions are those of upstream's Dockerfiles.
+#[test]
+fn a_broker_has_the_java_of_its_upstream_image() {
+    for (server, version, java) in [
+        ("kafka", "3.7.0", "21"),
+        ("kafka", "4.3.1", "21"),
+        ("kafka", "4.4.0", "25"),
+        ("kafka", "4.10.0", "25"),
+        ("pulsar", "3.2.3", "17"),
+        ("pulsar", "3.3.0", "21"),
+        ("pulsar", "4.2.4", "21"),
+        ("pulsar", "5.0.2", "25"),
+    ] {
+        let output = source("", "ci/images/java-version", &[server, version]);
+        assert_eq!(printed_command(&output), [java], "{server} {version}");
+    }
+}
+
+#[test]
 fn extra_options_replace_the_allocator_flags_only_before_pulsar_4_2() {
     for (version, is_kept) in [("4.0.7", false), ("4.2.4", true)] {
         let command = pulsar_command(version, "PULSAR_EXTRA_OPTS=-Dextra");

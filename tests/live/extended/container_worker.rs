@@ -25,7 +25,7 @@ fn build_image(context_dir: &Path) {
         let jar = jar.expect("a jar");
         fs::copy(jar.path(), context_dir.join("jars").join(jar.file_name())).expect("copied");
     }
-    let dockerfile = "FROM ackproof/base-jre:bookworm-17\nCOPY jars /jars\n";
+    let dockerfile = "FROM ackproof/base-jre:25\nCOPY jars /jars\n";
     fs::write(context_dir.join("Dockerfile"), dockerfile).expect("written");
     let output = Command::new("docker").args(["build", "--tag", IMAGE]).arg(context_dir).output();
     let output = output.expect("docker runs");
