@@ -9,7 +9,7 @@ pub(super) struct Task {
 }
 
 pub(super) const EXAMPLES: &[&str] =
-    &["try --compose compose.yaml --service billing", "run --without pulsar --pin kafka=4.3.1"];
+    &["try --compose compose.yaml --service billing", "run --without pulsar --pin kafka=4.4.0"];
 
 pub(super) const TASKS: &[Task] = &[
     Task {

@@ -92,7 +92,7 @@ pub(super) const PAGES: &[Page] = &[
         examples: &[
             "try --broker kafka --message '{\"id\":\"{event}\"}' -- python3 app.py",
             "try --compose compose.yaml --service billing",
-            "try --pin kafka=4.3.1 --upgrade kafka=4.1.2 --nodes 3",
+            "try --pin kafka=4.4.0 --upgrade kafka=4.3.1 --nodes 3",
         ],
     },
     Page {
@@ -136,7 +136,7 @@ pub(super) const PAGES: &[Page] = &[
         examples: &[
             "chaos --broker kafka --seed 1..10",
             "chaos --compose compose.yaml --service billing --duration 2m",
-            "chaos --vary --budget 15m --pin kafka=4.3.1 --against kafka=4.1.2",
+            "chaos --vary --budget 15m --pin kafka=4.4.0 --against kafka=4.3.1",
         ],
     },
     Page {
@@ -157,7 +157,7 @@ pub(super) const PAGES: &[Page] = &[
         ],
         examples: &[
             "run",
-            "run --without pulsar --pin kafka=4.3.1 --out after",
+            "run --without pulsar --pin kafka=4.4.0 --out after",
             "run suites --filter 'property(redrive)' --workers java",
         ],
     },
