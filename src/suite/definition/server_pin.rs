@@ -54,15 +54,9 @@ pub(crate) fn matches(reported: &str, pin: &str) -> bool {
 pub(crate) fn coverage(range: &VersionRange, server: ServerKind, pin: &str) -> RangeCoverage {
     let numbers = numbers(pin);
     if server == ServerKind::Postgres || numbers.split('.').count() != 2 {
-        return range.coverage_of(numbers);
-    }
-    let has_patch = |patch: u32| range.contains(&format!("{numbers}.{patch}")) == Some(true);
-    if has_patch(0) && has_patch(u32::MAX) {
-        RangeCoverage::All
-    } else if numbers.parse::<VersionRange>().is_ok_and(|line| range.overlaps(&line)) {
-        RangeCoverage::Part
+        range.coverage_of(numbers)
     } else {
-        RangeCoverage::Nothing
+        range.coverage_of_line(numbers)
     }
 }
 

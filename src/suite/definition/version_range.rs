@@ -1,5 +1,5 @@
-//! Parses version ranges such as `<6.10`, `>=4.1, <4.3` and `17`, and tests versions against them.
-//! Versions are compared as numbers, so `6.10` is later than `6.9`.
+//! Parses version ranges such as `<6.10`, `>=4.1, <4.3` and `15 || 17`, and tests versions against
+//! them. Versions are compared as numbers, so `6.10` is later than `6.9`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 
 /// The most dotted numbers in a version, as in pins.
 const MAX_PARTS: usize = 4;
+/// The most alternatives in a range, because two ranges are compared pairwise.
+const MAX_ALTERNATIVES: usize = 64;
 
 /// The numbers of a version. Omitted parts are zero.
 pub(crate) type VersionNumbers = [u64; MAX_PARTS];
@@ -17,11 +19,17 @@ pub(crate) const RANGE_HELP: &str = "use a quoted range such as `<6.10`, `>=4.1,
                               (includes all 4.2.x), or a single version or release line such as \
                               `17`";
 
-/// The versions between two bounds. A bound refers to a whole release line: `<=4.2` includes 4.2.9,
-/// and `>4.2` does not. A version's suffix (`4.3.0-rc1`) is ignored.
+/// The versions between two bounds, or in any of several such alternatives, separated by `||`. A
+/// bound refers to a whole release line: `<=4.2` includes 4.2.9, and `>4.2` does not. A version's
+/// suffix (`4.3.0-rc1`) is ignored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VersionRange {
     text: String,
+    alternatives: Vec<Interval>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Interval {
     start: VersionNumbers,
     /// Exclusive. `None` if there is no upper bound.
     end: Option<VersionNumbers>,
@@ -50,38 +58,85 @@ impl VersionRange {
     /// Whether the version is in the range. `None` if it does not start with a version number.
     pub fn contains(&self, version: &str) -> Option<bool> {
         let numbers = parse_leading_numbers(version)?;
-        Some(numbers >= self.start && is_before(numbers, self.end))
+        Some(self.alternatives.iter().any(|interval| interval.contains(numbers)))
     }
 
     /// A pin with one number stands for that whole major version, and any other for one version.
     pub(crate) fn coverage_of(&self, pin: &str) -> RangeCoverage {
-        let Some(pin_start) = parse_leading_numbers(pin) else { return RangeCoverage::Nothing };
-        let part_count = if pin.contains('.') { MAX_PARTS } else { 1 };
-        let pin_end = next_version(pin_start, part_count);
-        if !is_before(pin_start, self.end) || !is_before(self.start, pin_end) {
-            return RangeCoverage::Nothing;
-        }
-        let ends_inside = match (pin_end, self.end) {
-            (_, None) => true,
-            (None, Some(_)) => false,
-            (Some(pin_end), Some(range_end)) => pin_end <= range_end,
-        };
-        if self.start <= pin_start && ends_inside {
+        self.coverage_of_prefix(pin, if pin.contains('.') { MAX_PARTS } else { 1 })
+    }
+
+    /// Like `coverage_of`, for a pin such as `4.2` that stands for that whole release line.
+    pub(crate) fn coverage_of_line(&self, pin: &str) -> RangeCoverage {
+        self.coverage_of_prefix(pin, 2)
+    }
+
+    fn coverage_of_prefix(&self, pin: &str, part_count: usize) -> RangeCoverage {
+        let Some(start) = parse_leading_numbers(pin) else { return RangeCoverage::Nothing };
+        let pinned = Interval { start, end: next_version(start, part_count) };
+        if self.alternatives.iter().any(|interval| interval.includes(pinned)) {
             RangeCoverage::All
-        } else {
+        } else if self.overlaps_interval(pinned) {
             RangeCoverage::Part
+        } else {
+            RangeCoverage::Nothing
         }
     }
 
     /// Whether some version is in both ranges.
     pub(crate) fn overlaps(&self, other: &Self) -> bool {
-        let start = self.start.max(other.start);
-        is_before(start, self.end) && is_before(start, other.end)
+        other.alternatives.iter().any(|interval| self.overlaps_interval(*interval))
+    }
+
+    fn overlaps_interval(&self, other: Interval) -> bool {
+        self.alternatives.iter().any(|interval| interval.overlaps(other))
+    }
+}
+
+impl Interval {
+    /// Parses comma-separated bounds.
+    fn parse(text: &str) -> Result<Self, ParseRangeError> {
+        let mut interval = Self { start: [0; MAX_PARTS], end: None };
+        for bound in text.split(',').map(str::trim) {
+            let invalid = || ParseRangeError::NoBound(bound.chars().take(60).collect());
+            let operator_len = bound.len() - bound.trim_start_matches(['<', '>', '=']).len();
+            let (operator, version) = bound.split_at(operator_len);
+            let (numbers, part_count) = parse_numbers(version.trim()).ok_or_else(invalid)?;
+            let next = next_version(numbers, part_count);
+            match operator {
+                "" | "=" => interval.intersect(numbers, next),
+                "<" => interval.intersect([0; MAX_PARTS], Some(numbers)),
+                "<=" => interval.intersect([0; MAX_PARTS], next),
+                ">=" => interval.intersect(numbers, None),
+                ">" => interval.intersect(next.ok_or_else(invalid)?, None),
+                _ => return Err(invalid()),
+            }
+        }
+        let is_empty = !is_before(interval.start, interval.end);
+        if is_empty { Err(ParseRangeError::Empty) } else { Ok(interval) }
     }
 
     fn intersect(&mut self, start: VersionNumbers, end: Option<VersionNumbers>) {
         self.start = self.start.max(start);
         self.end = [self.end, end].into_iter().flatten().min();
+    }
+
+    fn contains(self, version: VersionNumbers) -> bool {
+        self.start <= version && is_before(version, self.end)
+    }
+
+    fn includes(self, other: Self) -> bool {
+        let ends_inside = match (other.end, self.end) {
+            (_, None) => true,
+            (None, Some(_)) => false,
+            (Some(other_end), Some(end)) => other_end <= end,
+        };
+        self.start <= other.start && ends_inside
+    }
+
+    fn overlaps(self, other: Self) -> bool {
+        let start = self.start.max(other.start);
+        is_before(start, self.end) && is_before(start, other.end)
     }
 }
 
@@ -90,23 +145,8 @@ impl FromStr for VersionRange {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let text = text.trim();
-        let mut range = Self { text: text.to_owned(), start: [0; MAX_PARTS], end: None };
-        for bound in text.split(',').map(str::trim) {
-            let invalid = || ParseRangeError::NoBound(bound.chars().take(60).collect());
-            let operator_len = bound.len() - bound.trim_start_matches(['<', '>', '=']).len();
-            let (operator, version) = bound.split_at(operator_len);
-            let (numbers, part_count) = parse_numbers(version.trim()).ok_or_else(invalid)?;
-            let next = next_version(numbers, part_count);
-            match operator {
-                "" | "=" => range.intersect(numbers, next),
-                "<" => range.intersect([0; MAX_PARTS], Some(numbers)),
-                "<=" => range.intersect([0; MAX_PARTS], next),
-                ">=" => range.intersect(numbers, None),
-                ">" => range.intersect(next.ok_or_else(invalid)?, None),
-                _ => return Err(invalid()),
-            }
-        }
-        if is_before(range.start, range.end) { Ok(range) } else { Err(ParseRangeError::Empty) }
+        let alternatives = text.splitn(MAX_ALTERNATIVES, "||").map(Interval::parse);
+        Ok(Self { text: text.to_owned(), alternatives: alternatives.collect::<Result<_, _>>()? })
     }
 }
 
@@ -186,6 +226,7 @@ mod tests {
             ("17", "17 17.5 17.0.1", "16.9 18 170"),
             ("=4.3.1", "4.3.1 4.3.1.7", "4.3.0 4.3.2 4.3.10"),
             ("< 6.10", "6.9", "6.10"),
+            ("4.3.1 || >=5.0, <5.2||7", "4.3.1 5.0.0 5.1.9 7.1", "4.3.0 4.3.2 5.2 6 8"),
             (">=0", "0 0.0.0.1 99", ""),
         ] {
             for version in inside.split_whitespace() {
@@ -221,15 +262,26 @@ mod tests {
             (">=4.3.1", "4.3", RangeCoverage::Nothing),
             ("<4.3.1", "4.3", RangeCoverage::All),
             (">=0", "latest", RangeCoverage::Nothing),
+            ("15 || 17", "17", RangeCoverage::All),
+            ("15 || 17", "16", RangeCoverage::Nothing),
+            ("<17.2 || >17.4", "17", RangeCoverage::Part),
         ] {
             assert_eq!(range(bounds).coverage_of(pin), coverage, "{pin} and {bounds}");
         }
     }
 
     #[test]
+    fn a_release_line_with_a_gap_is_partly_in_a_range() {
+        assert_eq!(range("<4.2.1 || >4.2.3").coverage_of_line("4.2"), RangeCoverage::Part);
+        assert_eq!(range("<4.2.1 || >4.2.3").coverage_of_line("4.1"), RangeCoverage::All);
+        assert_eq!(range("4.1 || 4.3").coverage_of_line("4.2"), RangeCoverage::Nothing);
+    }
+
+    #[test]
     fn invalid_and_empty_ranges_are_rejected() {
         let bad = ["", "latest", "^4.1", "~4.1", ">=4.1 <4.3", "==4", "=<4", "<", "4.", "<4.1-rc1"];
-        for text in bad.into_iter().chain(["1.2.3.4.5", "<4,", "*", ">18446744073709551615"]) {
+        let worse = ["1.2.3.4.5", "<4,", "*", ">18446744073709551615", "4 ||", "4 | 5"];
+        for text in bad.into_iter().chain(worse) {
             assert!(
                 matches!(text.parse::<VersionRange>(), Err(ParseRangeError::NoBound(_))),
                 "{text}"
@@ -249,6 +301,8 @@ mod tests {
             (">=4", ">=5", true),
             ("16", "17", false),
             ("17.5", "17", true),
+            ("15 || 17", "16 || 18", false),
+            ("15 || 17", "16 || 17.5", true),
         ] {
             assert_eq!(range(left).overlaps(&range(right)), expected, "{left} and {right}");
             assert_eq!(range(right).overlaps(&range(left)), expected, "{right} and {left}");
