@@ -3,8 +3,15 @@
 //! The records are in `fixtures/embedded/defects`. The findings page and the built-in deviations
 //! are generated from them.
 
+pub(crate) mod acceptance;
+pub(crate) mod change;
+pub(crate) mod deviations;
 mod feature;
+#[cfg(test)]
+mod findings_page;
 mod record;
+#[cfg(test)]
+mod tests;
 mod versions;
 
 use std::sync::LazyLock;
@@ -18,10 +25,23 @@ use crate::names::release::Release;
 use crate::suite::loading::parse::parse_document;
 
 /// The text of each product's file.
-const FILES: [&str; 0] = [];
+const FILES: &[&str] = &[
+    include_str!("../../fixtures/embedded/defects/kafka.yaml"),
+    include_str!("../../fixtures/embedded/defects/nisshi.yaml"),
+    include_str!("../../fixtures/embedded/defects/kfake.yaml"),
+    include_str!("../../fixtures/embedded/defects/kafka-clients.yaml"),
+    include_str!("../../fixtures/embedded/defects/kafkajs.yaml"),
+    include_str!("../../fixtures/embedded/defects/librdkafka.yaml"),
+    include_str!("../../fixtures/embedded/defects/rdkafka.yaml"),
+    include_str!("../../fixtures/embedded/defects/pulsar.yaml"),
+    include_str!("../../fixtures/embedded/defects/pulsar-client-java.yaml"),
+    include_str!("../../fixtures/embedded/defects/pulsar-client-go.yaml"),
+    include_str!("../../fixtures/embedded/defects/pulsar-client-cpp.yaml"),
+    include_str!("../../fixtures/embedded/defects/pulsar-rs.yaml"),
+];
 
 static DEFECTS: LazyLock<Vec<Defect>> =
-    LazyLock::new(|| FILES.into_iter().flat_map(parse_product).collect());
+    LazyLock::new(|| FILES.iter().copied().flat_map(parse_product).collect());
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -24,7 +24,7 @@ pub(crate) struct Versions {
     pub(crate) seen_in: Vec<String>,
     /// Run, and did not show it.
     pub(crate) not_seen_in: Vec<String>,
-    /// Sourced: the releases that have the defect, except for those with the fix.
+    /// Sourced: releases that have the defect. Only a hazard's range has no end.
     pub(crate) affected: Option<VersionRange>,
     /// Sourced: no earlier release has the defect.
     pub(crate) introduced_in: Option<String>,
@@ -57,6 +57,16 @@ impl Versions {
             Some(true) => Standing::Affected,
             _ => Standing::Untested,
         }
+    }
+
+    /// The affected versions in the notation of a range, as a deviation needs them.
+    pub(super) fn affected_range(&self) -> String {
+        let is_in_range = |version: &str| {
+            self.affected.as_ref().is_some_and(|range| range.contains(version) == Some(true))
+        };
+        let further = self.seen_in.iter().filter(|version| !is_in_range(version)).cloned();
+        let alternatives = self.affected.iter().map(VersionRange::to_string).chain(further);
+        Vec::from_iter(alternatives).join(" || ")
     }
 
     fn has_fix(&self, numbers: VersionNumbers) -> bool {

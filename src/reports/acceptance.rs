@@ -1,9 +1,9 @@
 //! Writes the entries of a deviations file that would accept the known failures of a run.
 
-use serde_json::json;
-
 use super::text::escape_line_max;
 use crate::checks::PinSubject;
+use crate::defects::deviations::yaml_lines;
+use crate::suite::definition::deviations::{AffectedVersions, DeviationSpec};
 use crate::verdict::notes::{Acceptance, CellNotes};
 
 pub(super) const TITLE: &str = "Accepting known failures";
@@ -25,28 +25,32 @@ pub(super) fn document<'a>(notes: impl IntoIterator<Item = &'a CellNotes>) -> Ve
     if entries.is_empty() {
         return Vec::new();
     }
-    let header = ["---", "kind: deviations", "deviations:"].map(String::from);
-    let lines = header.into_iter().chain(entries.into_iter().flat_map(entry_lines));
+    let deviations = Vec::from_iter(entries.into_iter().map(to_deviation));
+    let lines = std::iter::once(String::from("---")).chain(yaml_lines(&deviations));
     lines.map(|line| escape_line_max(&line, usize::MAX)).collect()
 }
 
-/// Text is written as JSON strings, which YAML reads unchanged.
-fn entry_lines(Acceptance { scenario, issue, expires }: &Acceptance) -> [String; 7] {
-    let kind = if matches!(issue.of, PinSubject::Server(_)) { "server" } else { "client" };
-    let name = json!(issue.of.component_name());
-    [
-        format!("  - scenarios: [{}]", json!(scenario)),
-        format!("    check: {}", issue.check),
-        format!("    for: {{{kind}: {name}, versions: {}}}", json!(issue.versions)),
-        format!("    reason: {}", json!(issue.reason)),
-        format!("    url: {}", json!(issue.url)),
-        format!("    expires: {expires}"),
-        format!("    occurs: {}", issue.occurs),
-    ]
+fn to_deviation(Acceptance { scenario, issue, expires }: &Acceptance) -> DeviationSpec {
+    let server = match issue.of {
+        PinSubject::Server(server) => Some(server),
+        _ => None,
+    };
+    let client = issue.of.library().cloned();
+    DeviationSpec {
+        scenarios: vec![scenario.clone()],
+        check: issue.check.clone(),
+        versions_of: AffectedVersions { client, server, versions: issue.versions.to_string() },
+        reason: issue.reason.clone(),
+        url: issue.url.clone(),
+        expires: Some(expires.to_string()),
+        occurs: issue.occurs,
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::suite;
 

@@ -211,14 +211,6 @@ scenarios:
       - conserved: {}
       - drained: {}
       - exercised: {feature: batching, of: struck, batch_size: 6}
-    known:
-      - &whole-batch
-        check: effects
-        for: {client: pulsar, versions: "<=6.9.1"}
-        reason: acknowledging one message acknowledges its whole batch
-        url: https://github.com/streamnative/pulsar-rs/issues/345
-        occurs: sometimes
-      - {<<: *whole-batch, check: conserved}
 
   - id: pulsar-dlq-refuses
     <<: *client-scenario

@@ -45,12 +45,6 @@ scenarios:
             second: {pattern: announce-without-effect}
         caught_by: effects
         strikes: all
-    known:
-      - check: not_redelivered
-        for: {server: pulsar, versions: "<5.0"}
-        reason: a broker that closes a cursor does not store its ACKs inside a batch
-        url: https://github.com/apache/pulsar/pull/26474
-        occurs: always
 
   # https://github.com/apache/pulsar/pull/25528
   - id: acks-without-bookies
@@ -85,9 +79,3 @@ scenarios:
     checks: *checks
     limits: *limits
     controls: *controls
-    known:
-      - check: not_redelivered
-        for: {server: pulsar, versions: "<5.0"}
-        reason: a broker sends the receipt of an ACK without waiting for the store
-        url: https://github.com/apache/pulsar/pull/25528
-        occurs: sometimes

@@ -32,14 +32,6 @@ scenarios:
     checks:
       - effects: {of: all, count: {exactly: 1}}
       - conserved: {}
-    known:
-      - &early-commit
-        check: effects
-        for: {client: kafka-clients, versions: ">=4.3.0, <=4.4.0"}
-        reason: the client auto-commits the record that is still being handled
-        url: https://github.com/apache/kafka/blob/4.3.1/clients/src/main/java/org/apache/kafka/clients/consumer/internals/AsyncKafkaConsumer.java
-        occurs: sometimes
-      - {<<: *early-commit, check: conserved}
 
   - id: auto-commit-on-close
     <<: *client-scenario
@@ -67,14 +59,6 @@ scenarios:
     checks:
       - effects: {of: all, count: {exactly: 1}}
       - conserved: {}
-    known:
-      - &polled-on-drop
-        check: effects
-        for: {client: rdkafka, versions: "=0.39.0"}
-        reason: dropping the consumer polls and discards prefetched records, then commits them
-        url: https://docs.rs/rdkafka/0.39.0/src/rdkafka/consumer/base_consumer.rs.html#762-781
-        occurs: sometimes
-      - {<<: *polled-on-drop, check: conserved}
     controls:
       - <<: *no-effect
         change:
@@ -102,14 +86,6 @@ scenarios:
       - effects: {of: all, count: {exactly: 1}}
       - conserved: {}
       - exercised: {feature: batching, of: poison}
-    known:
-      - &whole-batch
-        check: effects
-        for: {client: pulsar, versions: "<=6.9.1"}
-        reason: acknowledging one message acknowledges its whole batch
-        url: https://github.com/streamnative/pulsar-rs/issues/345
-        occurs: always
-      - {<<: *whole-batch, check: conserved}
 
   - id: nack-of-chunks
     <<: *client-scenario

@@ -53,12 +53,6 @@ scenarios:
             - deliveries: {of: poison, count: {exactly: 1}}
         caught_by: deliveries
         strikes: poison
-    known: &known
-      - check: deliveries
-        for: {server: pulsar, versions: ">=4.0"}
-        reason: the broker discards the redelivery count when the last consumer disconnects
-        url: https://github.com/apache/pulsar/issues/18239
-        occurs: always
 
   - id: b04-counted
     title: The redelivery count continues after a consumer crash
@@ -81,17 +75,6 @@ scenarios:
       - drained: {}
     limits: *limits
     controls: *controls
-    known:
-      - check: redelivery_counts
-        for: {server: pulsar, versions: ">=4.0"}
-        reason: the broker discards the redelivery count when the last consumer disconnects
-        url: https://github.com/apache/pulsar/issues/18239
-        occurs: always
-      - check: deliveries
-        for: {server: pulsar, versions: ">=4.0"}
-        reason: the broker discards the redelivery count when the last consumer disconnects
-        url: https://github.com/apache/pulsar/issues/18239
-        occurs: always
 
   - id: b04-cut
     title: A disconnect does not reset the delivery limit
@@ -111,4 +94,3 @@ scenarios:
     checks: *checks
     limits: *limits
     controls: *controls
-    known: *known

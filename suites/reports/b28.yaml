@@ -42,12 +42,6 @@ scenarios:
             - gaps: {of: all, between: first_two, at_least_ms: 600000}
         caught_by: gaps
         strikes: all
-    known: &known
-      - check: gaps
-        for: {server: pulsar, versions: ">=4.0"}
-        reason: the client converts the delay to an absolute time using its own clock
-        url: https://github.com/apache/pulsar/issues/13567
-        occurs: always
 
   - id: b28-clock-ahead
     title: A 2 s retry delay is honoured when the consumer's clock is ahead
@@ -67,4 +61,3 @@ scenarios:
     checks: *checks
     limits: *limits
     controls: *controls
-    known: *known

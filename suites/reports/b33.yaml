@@ -77,9 +77,3 @@ scenarios:
           faults:
             sigkill: {at: before_ack}
         caught_by: effects
-    known:
-      - check: not_redelivered
-        for: {client: pulsar, versions: ">=6.0, <7"}
-        reason: the ACK call returns once the client has queued the ACK, before it is sent
-        url: https://github.com/apache/pulsar/issues/10890
-        occurs: sometimes

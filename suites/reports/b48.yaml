@@ -99,16 +99,3 @@ scenarios:
             consumer: {pattern: announce-without-effect}
         caught_by: conserved
         strikes: all
-    known:
-      - check: conserved
-        for: {client: rdkafka, versions: ">=0.30, <1"}
-        reason: the client stores a record's offset for commit as soon as it delivers the record
-        url: https://github.com/confluentinc/librdkafka/issues/2609
-        occurs: sometimes
-      - check: conserved
-        for: {client: confluent-kafka, versions: ">=2.12, <3"}
-        reason: >-
-          the client uses librdkafka, which stores a record's offset for commit as soon as it
-          delivers the record
-        url: https://github.com/confluentinc/librdkafka/issues/2609
-        occurs: sometimes

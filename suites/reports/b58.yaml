@@ -58,14 +58,3 @@ scenarios:
             - deliveries: {of: all, count: {exactly: 3}}
         caught_by: deliveries
         strikes: all
-    known:
-      - check: not_redelivered
-        for: {server: kafka, versions: ">=2.0"}
-        reason: the broker deletes an empty group's offsets after the configured retention period
-        url: https://github.com/confluentinc/librdkafka/issues/1442
-        occurs: always
-      - check: deliveries
-        for: {server: kafka, versions: ">=2.0"}
-        reason: the broker deletes an empty group's offsets after the configured retention period
-        url: https://github.com/confluentinc/librdkafka/issues/1442
-        occurs: always

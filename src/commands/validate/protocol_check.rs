@@ -15,6 +15,7 @@ use crate::commands::planning::{self, worker_dirs};
 use crate::commands::runner::interrupt;
 use crate::commands::runner::options::RunOptions;
 use crate::commands::{exit, output, run, stderr};
+use crate::defects::deviations::{self, Suites};
 use crate::host::env::EnvError;
 use crate::host::env::checkout::embedded;
 use crate::host::env::run_lock::{Keep, RunLock, state_folder};
@@ -32,12 +33,6 @@ const SUITE_FILES: [(&str, &str); 3] = [
     ("capabilities.yaml", "fixtures/conformance/capabilities.yaml"),
     ("pins.yaml", "suites/pins.yaml"),
 ];
-
-/// Known deviations in these scenarios, as `(client library, (file name, built-in source))`. A file
-/// is used only for a worker with that library, because a suite that names an unknown library is
-/// invalid.
-const DEVIATION_FILES: [(&str, (&str, &str)); 1] =
-    [("kafkajs", ("kafkajs.yaml", "fixtures/conformance/kafkajs.yaml"))];
 
 /// The files of the scenarios, and the workers and cells that are to run.
 struct Scenarios {
@@ -135,16 +130,19 @@ fn prepare_scenarios(
 ) -> io::Result<Scenarios> {
     let dir = state_folder().join("conformance");
     fs::create_dir_all(&dir)?;
-    let mut files = SUITE_FILES.to_vec();
-    for (library, file) in DEVIATION_FILES {
-        if manifests.iter().any(|(manifest, _)| manifest.libraries().any(|name| name == library)) {
-            files.push(file);
-        }
+    let mut paths = Vec::new();
+    for (name, source) in SUITE_FILES {
+        write_atomically(&dir, name, embedded::text(source))?;
+        paths.push(dir.join(name));
     }
-    for (name, source) in &files {
-        write_atomically(&dir, name, &with_accepted_deviations(embedded::text(source)))?;
+    // Only this worker's libraries, because a deviation of an unknown library is invalid.
+    let libraries = manifests.iter().flat_map(|(manifest, _)| manifest.libraries());
+    for library in BTreeSet::from_iter(libraries) {
+        let Some(text) = accepted_deviations(library) else { continue };
+        let name = format!("{library}.yaml");
+        write_atomically(&dir, &name, &text)?;
+        paths.push(dir.join(name));
     }
-    let paths: Vec<PathBuf> = files.iter().map(|(name, _)| dir.join(name)).collect();
     let (workers, request) = match producer {
         None => {
             let filters = broker_filters(manifests);
@@ -155,12 +153,17 @@ fn prepare_scenarios(
     Ok(Scenarios { paths, workers, request })
 }
 
-/// Gives each deviation an expiry date a year from today. This command tests a worker, so a defect
-/// of its client library must not fail it on any date.
-fn with_accepted_deviations(text: &str) -> String {
+/// A deviations file that accepts the library's known defects for a year from today, if it has any.
+/// This command tests a worker, so a defect of its client library must not fail it on any date.
+fn accepted_deviations(library: &str) -> Option<String> {
     let today = TimeZone::UTC.to_datetime(Timestamp::now()).date();
     let expires = today.saturating_add(1_i32.years());
-    text.replace("\n    occurs:", &format!("\n    expires: {expires}\n    occurs:"))
+    let mut entries = deviations::in_suites(Suites::WorkerProtocol);
+    entries.retain(|entry| entry.versions_of.client.as_deref() == Some(library));
+    for entry in &mut entries {
+        entry.expires = Some(expires.to_string());
+    }
+    (!entries.is_empty()).then(|| deviations::yaml_lines(&entries).join("\n") + "\n")
 }
 
 /// Selects only the brokers that the workers have a client for.
@@ -245,11 +248,11 @@ mod tests {
 
     #[test]
     fn the_deviations_of_a_library_do_not_fail_its_worker() {
-        for (_, (name, source)) in DEVIATION_FILES {
-            let text = with_accepted_deviations(embedded::text(source));
-            let loaded = suite::load_texts(&[(name, text.as_str())]);
-            let entries = &loaded.deviations[0].file.deviations;
-            assert!(entries.iter().all(|entry| entry.expires.is_some()), "{text}");
-        }
+        let text = accepted_deviations("kafkajs").unwrap();
+        let loaded = suite::load_texts(&[("kafkajs.yaml", text.as_str())]);
+        let [entry] = loaded.deviations[0].file.deviations.as_slice() else { panic!("{text}") };
+        assert_eq!(entry.scenarios, ["conformance/held-longer-than-keep-alive"]);
+        assert!(entry.expires.is_some(), "{text}");
+        assert_eq!(accepted_deviations("rdkafka"), None);
     }
 }
