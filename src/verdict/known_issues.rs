@@ -20,7 +20,7 @@ use crate::suite::definition::deviations::DeviationFrequency;
 use crate::suite::definition::version_range::RangeCoverage;
 
 /// How long a suggested entry accepts its failure.
-const ACCEPTED_MONTHS: i32 = 6;
+pub(crate) const ACCEPTED_MONTHS: i32 = 6;
 
 /// An entry for the user's deviations file, which would accept a failure.
 #[derive(Debug, Clone, PartialEq, Eq)]

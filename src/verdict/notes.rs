@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 pub(crate) use super::chaos::NearestFault;
 use super::grounds::LocatedGround;
-pub(crate) use super::known_issues::Acceptance;
+pub(crate) use super::known_issues::{ACCEPTED_MONTHS, Acceptance};
 use super::notices::UnitNotice;
 use super::pass_rate::Repetitions;
 pub(crate) use super::receipts::swap::UpgradeStep;

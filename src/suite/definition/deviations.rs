@@ -18,7 +18,24 @@ pub struct DeviationsFile {
     /// Identifies a deviations file.
     pub kind: DeviationsKind,
     /// The list of known deviations.
+    #[serde(default)]
     pub deviations: Vec<DeviationSpec>,
+    /// The known defects that do not fail `ackproof audit`.
+    #[serde(default)]
+    pub(crate) defects: Vec<AcceptedDefect>,
+}
+
+/// A known defect that `ackproof audit` still lists, but does not fail for.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct AcceptedDefect {
+    /// The defect's id, as `ackproof audit` prints it.
+    pub(crate) id: String,
+    /// Why the defect is acceptable, for example because the service uses its workaround.
+    pub(crate) reason: String,
+    /// Accepts the defect until this date (inclusive), as YYYY-MM-DD.
+    #[schemars(regex(pattern = "^[0-9]{4}-[0-9]{2}-[0-9]{2}$"))]
+    pub(crate) expires: String,
 }
 
 /// Marker: `kind: deviations`.

@@ -75,6 +75,11 @@ pub(super) fn validate_files(loaded: &LoadedFiles, problems: &mut Vec<Problem>) 
             validate_entry(&location, &ScenarioDeviationSpec::from(deviation), problems);
             validate_scenarios(&location, deviation, loaded, problems);
         }
+        for (location, defect) in Location::root(&yaml.source).items("defects", &yaml.file.defects)
+        {
+            validate_reason(&location, &defect.reason, problems);
+            validate_date(&location, &defect.expires, problems);
+        }
     }
 }
 
@@ -146,16 +151,24 @@ fn validate_entry(location: &Location, known: &ScenarioDeviationSpec, problems: 
     }
     let affected = &known.versions_of;
     validate_versions(&location.key("for"), affected.subject(), &affected.versions, problems);
-    if known.reason.trim().is_empty() {
-        problems.push(location.key("reason").problem(Rule::EmptyText, "`reason` is empty"));
-    }
+    validate_reason(location, &known.reason, problems);
     if !is_url(&known.url) {
         let help = "give the http:// or https:// URL of the upstream bug report";
         problems.push(location.key("url").problem_with_help(Rule::BadUrl, "invalid URL", help));
     }
-    if let Some(expires) = &known.expires
-        && parse_date(expires).is_none()
-    {
+    if let Some(expires) = &known.expires {
+        validate_date(location, expires, problems);
+    }
+}
+
+fn validate_reason(location: &Location, reason: &str, problems: &mut Vec<Problem>) {
+    if reason.trim().is_empty() {
+        problems.push(location.key("reason").problem(Rule::EmptyText, "`reason` is empty"));
+    }
+}
+
+fn validate_date(location: &Location, expires: &str, problems: &mut Vec<Problem>) {
+    if parse_date(expires).is_none() {
         let message = format!("invalid date `{expires}`: expected YYYY-MM-DD");
         let help = "set an expiry date such as `2027-06-30`";
         problems.push(location.key("expires").problem_with_help(Rule::BadDate, message, help));
@@ -181,15 +194,21 @@ pub(super) fn validate_versions(
     problems.push(location.key("versions").problem_with_help(Rule::BadRange, message, RANGE_HELP));
 }
 
-/// Returns a problem for each known deviation that expires more than two years after `today`,
-/// because it would never be reviewed.
+/// Returns a problem for each deviation or accepted defect that expires more than two years after
+/// `today`, because it would never be reviewed.
 pub(crate) fn validate_expiry_dates(loaded: &LoadedFiles, today: Date) -> Vec<Problem> {
     let latest = today.saturating_add(MAX_EXPIRY_YEARS.years());
     let mut problems = Vec::new();
-    for (location, ScenarioDeviationSpec { expires, .. }) in all_deviations(loaded) {
-        if let Some(expires) = expires
-            && parse_date(&expires).is_some_and(|date| date > latest)
-        {
+    let mut dates = Vec::new();
+    for (location, deviation) in all_deviations(loaded) {
+        dates.extend(deviation.expires.map(|expires| (location, expires)));
+    }
+    for yaml in &loaded.deviations {
+        let expiry_dates = yaml.file.defects.iter().map(|defect| defect.expires.clone());
+        dates.extend(Location::root(&yaml.source).items("defects", expiry_dates));
+    }
+    for (location, expires) in dates {
+        if parse_date(&expires).is_some_and(|date| date > latest) {
             let message =
                 format!("expiry date `{expires}` is more than {MAX_EXPIRY_YEARS} years away");
             problems.push(location.key("expires").problem(Rule::NeverExpires, message));
