@@ -72,7 +72,7 @@ pub(super) const PAGES: &[Page] = &[
                  timeout",
             ),
             ("Upgrade", "upgrade nodes server-config against accept"),
-            ("Run", "pin cluster images workers jobs"),
+            ("Run", "pin locked cluster images workers jobs"),
             OUTPUT,
         ],
         common: &[
@@ -206,7 +206,7 @@ pub(super) const PAGES: &[Page] = &[
         common: &[
             ("--images SOURCE", "Use auto, upstream or local images"),
             ("--boot", "Start the servers, and report their times"),
-            ("--lock", "Write pins.lock for `run --locked`"),
+            ("--lock", "Write pins.lock for --locked"),
             PROFILE,
             WITHOUT,
             PIN,
@@ -250,11 +250,12 @@ pub(super) const PAGES: &[Page] = &[
     },
     Page {
         command: "init",
-        groups: &[("Service", "compose service host-command"), ("Suite", "broker partitions")],
+        groups: &[("Service", "compose service host-command pins"), ("Suite", "broker partitions")],
         common: &[
             ("--compose [FILE]", "Draft ./ackproof.yaml from a Compose file"),
             ("--service NAME", "Draft it for this service"),
             ("--host-command", "Draft it for a command on the host"),
+            ("--pins", "Draft only ./pins.yaml"),
             BROKER,
             ("--partitions N", "Set the topic's partition count"),
         ],
