@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use self::clients::RunClients;
 use self::crash_map::CrashMap;
 use self::notes::CellNotes;
 use self::timeline::Timeline;
@@ -21,6 +22,7 @@ mod cell;
 pub(crate) mod chance;
 mod chaos;
 pub(crate) mod client_behaviour;
+pub(crate) mod clients;
 pub(crate) mod command;
 mod control;
 pub(crate) mod crash_map;
@@ -163,6 +165,9 @@ pub struct RunReport {
     /// Set if the cells are the crash points of a sweep.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_map: Option<CrashMap>,
+    /// `report.json` has them under `service`.
+    #[serde(skip)]
+    pub(crate) clients: RunClients,
 }
 
 /// The facts of the whole run. `report.json` has them as `run`, in this order.

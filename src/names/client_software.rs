@@ -163,9 +163,10 @@ impl Library {
         own.into_iter().chain(self.native.clone()).collect()
     }
 
-    /// Whether it is a native library, around which a wrapper can be that does not name itself.
-    pub(crate) fn may_be_wrapped(&self) -> bool {
-        matches!(self.product.as_deref(), Some(LIBRDKAFKA | PULSAR_CPP))
+    /// Whether it is a native library, and this wrapper would not have named itself.
+    pub(crate) fn may_be_inside(&self, wrapper: &str) -> bool {
+        let is_native = matches!(self.product.as_deref(), Some(LIBRDKAFKA | PULSAR_CPP));
+        is_native && !wrapper.starts_with("confluent-kafka")
     }
 
     /// Each library once. One connection of a library can lack the version that another one sends.

@@ -290,6 +290,13 @@ impl<'a> UnitId<'a> {
         self.with_tag(&format!(".{}", trial.tag()))
     }
 
+    pub(crate) fn is_of_old_version(&self) -> bool {
+        let mut tags = self.family.rsplit('.').take_while(|tag| {
+            SECOND_ATTEMPT_TAG[1..] == **tag || Trial::ALL.iter().any(|trial| trial.tag() == *tag)
+        });
+        tags.any(|tag| tag == Trial::Old.tag() || tag == Trial::OldAgain.tag())
+    }
+
     pub(crate) fn second_attempt(&self) -> String {
         self.with_tag(SECOND_ATTEMPT_TAG)
     }

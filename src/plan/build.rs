@@ -53,6 +53,7 @@ pub(super) fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan
         seed: request.seed,
         profile: selection.profile.name.clone(),
         left_out,
+        declared_clients: Default::default(),
         cells: Vec::new(),
         units: Vec::new(),
     };

@@ -11,6 +11,7 @@ mod client_choice;
 mod clients;
 pub(crate) mod conformance;
 pub(crate) mod crash;
+pub(crate) mod declared_clients;
 mod deviation;
 pub(crate) mod external;
 mod filter;
@@ -57,6 +58,7 @@ pub use role::{PairMember, UnitRole};
 use serde::{Deserialize, Serialize};
 pub use server_key::ServerKey;
 
+use self::declared_clients::DeclaredClients;
 use crate::checks::spec::FaultSpec;
 use crate::checks::spec::script::Action;
 use crate::checks::spec::swap::UpgradeSide;
@@ -111,6 +113,9 @@ pub struct Plan {
     pub profile: String,
     /// The cells excluded by `--without`. If there are any, the profile is only partly covered.
     pub left_out: Vec<ExcludedCells>,
+    /// Set under `try --against`, if the checkouts name different versions of a client.
+    #[serde(default, skip_serializing_if = "DeclaredClients::is_empty")]
+    pub declared_clients: DeclaredClients,
     #[serde(deserialize_with = "saved_form::read_cells")]
     pub cells: Vec<Cell>,
     #[serde(deserialize_with = "saved_form::read_units")]

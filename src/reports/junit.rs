@@ -92,6 +92,9 @@ fn test_suite(
         suite.add_property(escaped_property(&name, &image));
     }
     if let Some(result) = &diagnostics.service {
+        for (name, libraries) in service::client_properties(result) {
+            suite.add_property(escaped_property(&name, &libraries));
+        }
         suite.set_system_out(service::overview(result));
     }
     let named_cells = cells.iter().zip(naming.test_names(cells));
@@ -328,9 +331,21 @@ pub(crate) fn render_cases(
     title: &str,
     suites: BTreeMap<String, Vec<SimpleCase>>,
 ) -> io::Result<String> {
+    render_cases_with_properties(title, suites, &[])
+}
+
+/// Every suite gets the `properties`, which are names and values.
+pub(crate) fn render_cases_with_properties(
+    title: &str,
+    suites: BTreeMap<String, Vec<SimpleCase>>,
+    properties: &[(&str, &str)],
+) -> io::Result<String> {
     let mut document = Report::new(title);
     for (suite_name, cases) in suites {
         let mut suite = TestSuite::new(escape_line(&suite_name));
+        for (name, value) in properties {
+            suite.add_property(escaped_property(name, value));
+        }
         for SimpleCase { name, result: ending } in cases {
             let mut case = TestCase::new(escape_line(&name), case_status(&ending));
             case.set_classname(escape_line(&suite_name));

@@ -8,6 +8,7 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::Outcome;
 use crate::plan::ExcludedCells;
+use crate::verdict::clients::RunClients;
 use crate::verdict::{self, CellReport, RunInfo, RunReport, Summary};
 
 const SHARD: &str = "--shard";
@@ -71,7 +72,8 @@ pub(super) fn merged_report(parts: &[RunPart], root_hash: String) -> Result<RunR
     }
     let summary = summary(parts, &cells);
     let crash_map = first.report.crash_map.clone().filter(|_| rest.is_empty());
-    Ok(RunReport { version: first.report.version, run, cells, summary, crash_map })
+    let clients = RunClients::merge(parts.iter().map(|part| &part.report.clients));
+    Ok(RunReport { version: first.report.version, run, cells, summary, crash_map, clients })
 }
 
 /// Sets `cancelled` and `stopped_after` from the parts whose early end no rerun has made up for.

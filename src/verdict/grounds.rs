@@ -25,6 +25,8 @@ pub(crate) enum Ground {
     ProxyBypass(Finding),
     /// The comparison of a negative control that lacks one event.
     UnnoticedLoss(Finding),
+    /// Under `try --against`, both versions ran one client, although their files name two.
+    SameClient,
     Other(Cause, String),
 }
 

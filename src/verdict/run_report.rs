@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rayon::prelude::*;
 
 use super::cell::{cell_report, fails_without_controls, truncate_event_lists};
+use super::clients::RunClients;
 use super::crash_map::build_crash_map;
 use super::notes::CellNotes;
 use super::unit::{JudgedUnit, JudgedUnits};
@@ -37,6 +38,7 @@ pub fn judge(evidence: RunEvidence<'_>, root_hash: &str) -> RunReport {
             truncate_event_lists(cell);
         }
     }
+    let clients = RunClients::of_units(plan, &units);
     for (cell, report) in planned.iter().zip(&mut cells) {
         let comparison = old_versions.get(&cell.id).cloned().unwrap_or_default();
         report.notes = CellNotes {
@@ -47,6 +49,7 @@ pub fn judge(evidence: RunEvidence<'_>, root_hash: &str) -> RunReport {
             acceptances: super::known_issues::acceptances(cell, report, run),
             ..CellNotes::of(cell, &units, report.outcome)
         };
+        clients.apply_to(cell, report, &units);
     }
     RunReport {
         version: REPORT_VERSION,
@@ -71,6 +74,7 @@ pub fn judge(evidence: RunEvidence<'_>, root_hash: &str) -> RunReport {
         summary: summarize(&planned, &cells),
         crash_map: build_crash_map(&planned, &cells, &units),
         cells,
+        clients,
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 
-use super::against::Step;
+use super::against::{CheckoutReader, Step};
 use super::behaviour::Behaviour;
 use super::discovery::{Discovery, Repeat};
 use super::error::PlanError;
@@ -57,6 +57,10 @@ pub(super) struct Exploration {
     pub step: Step,
     /// Under `--against`, when the new version's first run should have ended.
     pub overdue_at: Option<Instant>,
+    /// Under `--against`, until the new version's first stage has ended.
+    pub checkout_reader: Option<CheckoutReader>,
+    /// Whether the checkouts differ in nothing but their dependency files.
+    pub is_only_bump: bool,
     poison_unit: Option<Unit>,
     redrive_unit: Option<Unit>,
     malformed_unit: Option<Unit>,
@@ -140,6 +144,8 @@ impl Exploration {
         Self {
             options_sha256: test.options_sha256(),
             malformed_unit: malformed_unit(&test, draft),
+            checkout_reader: CheckoutReader::start(&test),
+            is_only_bump: false,
             test,
             discovery,
             stage: Stage::FaultFree,

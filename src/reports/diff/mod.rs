@@ -15,6 +15,7 @@ pub use read::{Cell, Report};
 use serde::Serialize;
 
 use super::json::FindingPart;
+use super::service::clients;
 use crate::checks::FindingResult;
 use crate::names::{Cause, Outcome};
 use crate::plan::fingerprint::Fingerprints;
@@ -51,6 +52,9 @@ pub struct Diff {
     pub verdict: Verdict,
     pub old: Run,
     pub new: Run,
+    /// For runs of a service, one line for each service with its clients in both.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub clients: Vec<String>,
     pub differs_in: Vec<RunDifference>,
     /// The number of cells with each transition.
     pub summary: BTreeMap<Transition, usize>,
@@ -206,9 +210,10 @@ impl Diff {
         for change in &cells {
             *summary.entry(change.transition).or_insert(0) += 1;
         }
+        let clients = clients::compare(&old.clients(), &new.clients());
         let old = old.run.clone();
         let new = new.run.clone();
-        Self { version: DIFF_VERSION, verdict, old, new, differs_in, summary, cells }
+        Self { version: DIFF_VERSION, verdict, old, new, clients, differs_in, summary, cells }
     }
 }
 

@@ -9,6 +9,7 @@ use crate::names::erased;
 use crate::names::identity::CellId;
 use crate::names::{Cause, Outcome};
 use crate::reports::json::FindingPart;
+use crate::verdict::clients::Libraries;
 use crate::verdict::{REPORT_VERSION, SourcedCount};
 
 /// The oldest version that has these fields.
@@ -18,6 +19,13 @@ const OLDEST_VERSION: u32 = 2;
 pub struct Report {
     pub run: Run,
     pub cells: Vec<Cell>,
+    service: Option<Service>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+struct Service {
+    #[serde(default)]
+    clients: Libraries,
 }
 
 #[derive(Debug, Clone, Deserialize, Serialize)]
@@ -72,6 +80,11 @@ impl Report {
             cell.ended_early = run.cancelled || run.stopped_after.is_some();
         }
         Ok(report)
+    }
+
+    /// Empty unless it is of a service, and has recorded them.
+    pub(super) fn clients(&self) -> Libraries {
+        self.service.as_ref().map(|service| service.clients.clone()).unwrap_or_default()
     }
 
     /// Whether the run was interrupted, or stopped by `--fail-fast`.

@@ -17,7 +17,8 @@ use crate::reports::{markdown, wording};
 impl Diff {
     /// Console text: the notable changes and a summary.
     pub fn text(&self, style: Style) -> String {
-        let mut lines = vec![run_line("old", &self.old), run_line("new", &self.new), String::new()];
+        let mut lines = self.run_lines();
+        lines.push(String::new());
         for change in self.cells.iter().filter(|change| change.is_notable()) {
             let heading = format!("{:<18}  {}", change.label(), change.title());
             let heading = style.paint(change.colour(), &heading);
@@ -39,8 +40,7 @@ impl Diff {
     /// One table with all cells, worst first, for the summary page of a CI job.
     pub fn markdown(&self) -> String {
         let mut lines = vec![format!("# ackproof diff: {}\n", self.summary_line())];
-        let runs = [run_line("old", &self.old), run_line("new", &self.new)];
-        let notes = runs.into_iter().chain(self.caveats());
+        let notes = self.run_lines().into_iter().chain(self.caveats());
         lines.extend(notes.map(|note| format!("- {}", markdown::escape(&note))));
         if !self.cells.is_empty() {
             lines.push(String::from("\n| change | cell | outcome | metrics | reason |"));
@@ -77,7 +77,14 @@ impl Diff {
                 SimpleCase { name: String::from("the runs can be compared"), result: ending };
             suites.entry(String::from("ackproof diff")).or_default().push(case);
         }
-        junit::render_cases("ackproof diff", suites)
+        let clients = Vec::from_iter(self.clients.iter().map(|line| ("client", line.as_str())));
+        junit::render_cases_with_properties("ackproof diff", suites, &clients)
+    }
+
+    fn run_lines(&self) -> Vec<String> {
+        let mut lines = vec![run_line("old", &self.old), run_line("new", &self.new)];
+        lines.extend(self.clients.iter().map(|line| format!("client: {}", escape_line(line))));
+        lines
     }
 
     /// `regression; cells: 11, 1 regressed, 10 stable pass`

@@ -4,9 +4,9 @@
 use crate::names::Outcome;
 use crate::reports::Diagnostics;
 use crate::reports::console::Style;
-use crate::reports::service::page;
 use crate::reports::service::result::{ResultKind, ServiceResult};
 use crate::reports::service::sections::{Detail, Section, UNLIMITED};
+use crate::reports::service::{clients, page};
 use crate::verdict::CellReport;
 
 /// The line that a CI system shows in its list of failed tests.
@@ -55,6 +55,18 @@ pub(super) fn overview(result: &ServiceResult) -> String {
     sections.extend(result.risks.iter().map(|risk| risk.section(Detail::Full)));
     sections.push(result.coverage_section(Detail::Full, UNLIMITED));
     plain_text(&sections)
+}
+
+/// The name and value of a property for each service, and for each of the old version.
+pub(super) fn client_properties(result: &ServiceResult) -> Vec<(String, String)> {
+    let old = result.comparison.as_ref().map(|comparison| ("old_client", &comparison.old_clients));
+    let mut properties = Vec::new();
+    for (prefix, services) in [("client", &result.clients)].into_iter().chain(old) {
+        for (service, libraries) in services {
+            properties.push((format!("{prefix}.{service}"), clients::list(libraries)));
+        }
+    }
+    properties
 }
 
 fn plain_text(sections: &[Section]) -> String {

@@ -17,6 +17,7 @@ use crate::names::Outcome;
 use crate::plan::trial::{FAULT_FREE, Trial};
 use crate::plan::{Cell, Plan};
 use crate::verdict::CellReport;
+use crate::verdict::clients::Libraries;
 use crate::verdict::command::shell_quote;
 use crate::verdict::diagnosis::changed_tables;
 
@@ -42,6 +43,17 @@ pub(crate) fn needs_both_versions(name: &str) -> bool {
 pub(crate) struct Comparison {
     /// The values of `--against`.
     pub old: String,
+    #[serde(skip_serializing_if = "Libraries::is_empty")]
+    pub old_clients: Libraries,
+    /// One line for each service, with the clients of both versions.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub clients: Vec<String>,
+    /// The changes of the dependency files that the connections contradict.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub untested_clients: Vec<String>,
+    /// Those that the connections do not show.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unconfirmed_clients: Vec<String>,
     pub regressions: Vec<Scenario>,
     /// What only the new version has, for each regression in which the outcomes do not differ.
     #[serde(skip)]
@@ -67,8 +79,13 @@ impl ServiceRun<'_> {
             let defects = cell.notes.only_new.as_ref()?;
             Some(format!("{defects} ({})", self.scenario(cell).full_name))
         };
+        let clients = &self.report.clients;
         (!self.facts.against.is_empty()).then(|| Comparison {
             old: self.facts.against.join(", "),
+            old_clients: clients.old.clone(),
+            clients: super::clients::compare(&clients.old, &clients.new),
+            untested_clients: clients.untested.iter().map(ToString::to_string).collect(),
+            unconfirmed_clients: clients.unconfirmed.iter().map(ToString::to_string).collect(),
             regressions: with_outcome(Outcome::Fail),
             only_new: self.report.cells.iter().filter_map(only_new).collect(),
             already_there: with_outcome(Outcome::Known),

@@ -21,7 +21,9 @@ impl ServiceRun<'_> {
             Vec::from_iter(self.refusal_group().into_iter().chain(self.question_group()));
         for group in group_by_reason(&cells) {
             let [first, others @ ..] = group.as_slice() else { continue };
-            let can_rerun = !self.injected_no_fault() && !wording::was_interrupted(first);
+            let can_rerun = !self.injected_no_fault()
+                && !wording::was_interrupted(first)
+                && !first.ran_same_client();
             let mut explanation = explain(first);
             let evidence = self.scenarios.iter().filter(|one| one.cell.id == first.id);
             explanation

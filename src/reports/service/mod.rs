@@ -6,6 +6,7 @@
 
 mod allowed;
 pub(crate) mod changes;
+pub(super) mod clients;
 pub(crate) mod comparison;
 mod coverage;
 mod diagnoses;
@@ -72,6 +73,7 @@ impl ServiceResult {
             discovered: run.facts.discovered.clone(),
             footprint: run.footprint.clone(),
             comparison: run.comparison(),
+            clients: run.report.clients.new.clone(),
             rulings: run.rulings(),
             upgrade_steps: upgrade_steps::of_service(run.report),
             server_config: server_config::lines(run.report, server_config::Detail::Brief),

@@ -15,6 +15,7 @@ use crate::checks::service::risks::Risk;
 use crate::checks::service::risks::policy::{AllowEntry, Consequence};
 use crate::names::{Cause, Outcome};
 use crate::reports::timeline::EventTimeline;
+use crate::verdict::clients::Libraries;
 use crate::verdict::diagnosis::{CauseKind, Symptom};
 
 #[derive(Debug, Clone, Default, Serialize)]
@@ -34,6 +35,9 @@ pub struct ServiceResult {
     /// Scenarios such as a duplicate or a chaos seed target no interaction, and are not in it.
     pub(crate) matrix: Vec<MatrixEntry>,
     pub(crate) discovered: Discovered,
+    /// The client libraries that each service ran.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) clients: Libraries,
     /// What one event does in a serial run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) footprint: Option<String>,

@@ -185,6 +185,16 @@ impl ServiceResult {
         let comparison = self.comparison.as_ref()?;
         let (outcome, heading) = comparison.headline();
         let mut section = Section::with_heading(outcome, heading);
+        section.text("Client", &comparison.clients.join("\n"));
+        section.limited_text(
+            "Same client",
+            &comparison.untested_clients.join("\n"),
+            MAX_LIST_LINES,
+        );
+        let unconfirmed = comparison.unconfirmed_clients.iter();
+        let lines =
+            unconfirmed.map(|change| format!("{change}, which the connections do not show"));
+        section.limited_text("Unconfirmed", &Vec::from_iter(lines).join("\n"), MAX_LIST_LINES);
         section.scenarios("New", &comparison.regressions, "");
         section.limited_text("Only new", &comparison.only_new.join("\n"), MAX_LIST_LINES);
         section.scenarios("Not new", &comparison.already_there, "");
@@ -202,6 +212,9 @@ impl ServiceResult {
         let has_failures = self.scenarios.iter().any(|one| one.outcome == Outcome::Fail);
         let mut section = Section::default();
         section.text("Discovered", &self.discovered.settings());
+        if self.comparison.is_none() {
+            section.text("Client", &super::clients::describe(&self.clients).join("\n"));
+        }
         section.text("One event", self.footprint.as_deref().unwrap_or_default());
         section.text("Upgrade", &self.upgrade_steps.join("\n"));
         for risk in self.risks.iter().filter(|risk| !risk.is_denied && detail == Detail::Brief) {

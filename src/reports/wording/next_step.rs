@@ -15,6 +15,12 @@ pub(in crate::reports) fn next_step_for_cell(cell: &CellReport) -> Option<&'stat
     if let Some(failure) = cell.notes.setup_failure {
         return Some(next_step_for_setup(failure));
     }
+    if cell.ran_same_client() {
+        return Some(
+            "give each checkout its own environment or build, and start the service by a path \
+             inside it, such as `.venv/bin/python`",
+        );
+    }
     let servers_started = cell.server_attested.is_some() || cell.database_attested.is_some();
     let is_generated = SettingNames::of_property(&cell.property) == SettingNames::FLAGS;
     cell.cause.map(|cause| match cause {

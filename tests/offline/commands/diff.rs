@@ -43,6 +43,19 @@ fn run_compared_with_itself_is_stable() {
 }
 
 #[test]
+fn every_format_names_the_clients_of_a_service() {
+    let [old, new] = ["2.12.1", "2.16.0"].map(|version| {
+        let clients = json!({"consumer": [{"product": "librdkafka", "version": version}]});
+        edited_run(|report| report["service"] = json!({"clients": clients}))
+    });
+    for format in ["text", "markdown", "json", "junit"] {
+        let output = diff(&old, &new, &["--format", format]);
+        output.expect_exit_code(0);
+        assert!(output.stdout.contains("librdkafka 2.12.1 → 2.16.0"), "{}", output.stdout);
+    }
+}
+
+#[test]
 fn every_format_shows_the_scenario_events_and_counts_of_a_regression() {
     let old = passing_run();
     let new = failing_run();

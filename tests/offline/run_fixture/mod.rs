@@ -136,6 +136,7 @@ fn plan() -> Plan {
         seed: 7,
         profile: String::from("p"),
         left_out: Vec::new(),
+        declared_clients: Default::default(),
         cells: vec![planned_cell()],
         units: vec![
             planned_unit(SUBJECT, UnitRole::Subject, vec![kill_fault()]),

@@ -1,10 +1,12 @@
 //! `try --against`: describes the old version of a service, and plans scenarios on it.
 
+mod checkouts;
 mod stages;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+pub(super) use self::checkouts::CheckoutReader;
 pub(super) use self::stages::Step;
 use super::description::{REDRIVER, RELAY};
 use super::error::PlanError;

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use super::OldVersion;
 use crate::commands::runner::stages::FinishedStages;
+use crate::commands::stderr;
 use crate::commands::try_command::error::PlanError;
 use crate::commands::try_command::exploration::Exploration;
 use crate::names::Outcome;
@@ -15,6 +16,7 @@ use crate::plan::trial::{FAULT_FREE, Renewed, Trial};
 use crate::plan::{Cell, Plan};
 use crate::run::execute::admission::fixed_port;
 use crate::verdict::against::{Comparer, combine, may_be_regression};
+use crate::verdict::clients::RunClients;
 use crate::verdict::{CellReport, fault_free};
 
 /// The new version may be hanging once it has taken this many times as long as the old one.
@@ -57,8 +59,14 @@ impl Exploration {
         &mut self,
         finished: &FinishedStages,
     ) -> Result<Option<Plan>, PlanError> {
+        if let Some(plan) = self.record_declared_clients(finished) {
+            return Ok(Some(plan));
+        }
         loop {
-            let next = self.plan_step(finished)?;
+            let mut next = self.plan_step(finished)?;
+            if let Some(plan) = &mut next {
+                plan.declared_clients.clone_from(&finished.plan.declared_clients);
+            }
             // An empty stage would only save and load the plan again.
             if finished.is_running() || next.as_ref() != Some(&finished.plan) {
                 return Ok(next);
@@ -66,12 +74,49 @@ impl Exploration {
         }
     }
 
+    /// Returns the plan of a stage without units, which only saves them.
+    fn record_declared_clients(&mut self, finished: &FinishedStages) -> Option<Plan> {
+        let is_due = matches!(self.step, Step::NewVersion) && !finished.is_running();
+        let checkouts = self.checkout_reader.take_if(|_| is_due)?.finish();
+        self.is_only_bump = checkouts.is_only_bump;
+        let declared_clients = checkouts.declared;
+        (!declared_clients.is_empty()).then(|| Plan { declared_clients, ..finished.plan.clone() })
+    }
+
+    /// Whether both versions ran the same client, code and servers. If only the client was the
+    /// same, faults can still show a regression, so the user is warned and the run goes on.
+    fn compares_nothing(&self, old: &OldVersion, finished: &FinishedStages) -> bool {
+        if finished.plan.declared_clients.is_empty() {
+            return false;
+        }
+        let units = finished.plan.units.iter().filter(|unit| unit.is_reference());
+        let loaded =
+            Vec::from_iter(units.filter_map(|unit| Some((unit, finished.global_history(unit)?))));
+        let histories = Vec::from_iter(loaded.iter().map(|(unit, run)| (unit.id.as_str(), run)));
+        let clients = RunClients::of(&finished.plan, &histories);
+        if clients.untested.is_empty() {
+            return false;
+        }
+        if self.is_only_bump && old.values.len() == 1 {
+            return true;
+        }
+        let untested = clients.describe_untested();
+        stderr::warn_once(&format!("{untested}; this run can find a regression, but cannot pass"));
+        false
+    }
+
     fn plan_step(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, PlanError> {
         let Some(old) = self.test.service.old_version.clone() else {
             return self.plan_next_with_reuse(finished);
         };
         if let Step::NewVersion = self.step {
-            return match self.plan_next(&finished.with_cells(is_new))? {
+            let was_learning = self.behaviour.is_none();
+            let next = self.plan_next(&finished.with_cells(is_new))?;
+            if was_learning && self.behaviour.is_some() && self.compares_nothing(&old, finished) {
+                self.behaviour = None;
+                return Ok(None);
+            }
+            return match next {
                 Some(plan) => Ok(Some(with_old_cells(plan, finished))),
                 None if finished.is_running() => Ok(self.repeat_overdue_run(finished)),
                 None => self.plan_problems_on_old(&old, finished),

@@ -66,6 +66,10 @@ impl WatchedPaths {
             || is_executable && extension.is_empty()
     }
 
+    pub(crate) fn source_files(&self) -> Vec<PathBuf> {
+        self.snapshot().into_keys().filter(|path| self.is_source(path)).collect()
+    }
+
     pub(super) fn snapshot(&self) -> Snapshot {
         let mut snapshot = Snapshot::new();
         for root in &self.roots {
