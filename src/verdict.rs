@@ -18,7 +18,7 @@ use crate::suite::definition::deviations::DeviationFrequency;
 use crate::suite::definition::manifest::MissingCapability;
 
 pub(crate) mod against;
-mod cell;
+pub(crate) mod cell;
 pub(crate) mod chance;
 mod chaos;
 pub(crate) mod client_behaviour;

@@ -9,16 +9,20 @@ pub(crate) mod deviations;
 mod feature;
 #[cfg(test)]
 mod findings_page;
+mod observed;
 mod record;
 #[cfg(test)]
 mod tests;
+mod trigger;
 mod versions;
 
 use std::sync::LazyLock;
 
 pub(crate) use feature::{Feature, Harm};
+pub(crate) use observed::UsedFeatures;
 pub(crate) use record::Defect;
 use serde::Deserialize;
+pub(crate) use trigger::{FailedRun, Trigger};
 pub(crate) use versions::Standing;
 
 use crate::names::release::Release;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::feature::{Feature, Harm};
+use super::trigger::Trigger;
 use super::versions::{Standing, Versions};
 use crate::names::release::Release;
 use crate::suite::definition::deviations::DeviationFrequency;
@@ -27,6 +28,10 @@ pub(crate) struct Defect {
     pub(crate) also: Vec<Harm>,
     /// It occurs only if all of these are used. Never empty.
     pub(crate) needs: Vec<Feature>,
+    /// `try` names it as the likely cause of a failure only after one of these, and so never if
+    /// there are none.
+    #[serde(default)]
+    pub(crate) triggers: Vec<Trigger>,
     /// The behaviour is documented or looks deliberate, so no upgrade is expected to remove it.
     #[serde(default)]
     pub(crate) hazard: bool,

@@ -62,6 +62,17 @@ impl<'a> HistorySource<'a> {
         Some(Err(LoadError::Unusable(reason.clone())))
     }
 
+    /// A history with at least the global records. `None` if the unit has no usable one.
+    pub(crate) fn load_global(self, unit: &str) -> Option<Cow<'a, History>> {
+        match self {
+            Self::Memory(histories) => histories.get(unit)?.as_ref().ok().map(Cow::Borrowed),
+            Self::Disk(files) => {
+                let path = files.get(unit)?.as_ref().ok()?;
+                History::read_global(path).ok().map(Cow::Owned)
+            }
+        }
+    }
+
     pub(crate) fn unit_ids(self) -> Vec<&'a str> {
         match self {
             Self::Memory(histories) => histories.keys().map(String::as_str).collect(),

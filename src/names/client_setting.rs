@@ -34,6 +34,14 @@ pub(crate) enum ClientSetting {
     Traffic(TrafficFact),
 }
 
+impl ClientSetting {
+    /// Whether a run with faults records it too. There, a send whose result a fault has withheld
+    /// would look concurrent with the next one.
+    pub(crate) fn is_recorded_under_faults(&self) -> bool {
+        matches!(self, Self::Traffic(fact) if *fact != TrafficFact::ConcurrentSends)
+    }
+}
+
 /// Something that a known defect needs, and that a connection has shown. Unlike the other settings,
 /// it depends on the scenario, so its absence shows nothing. The protocol is Pulsar's unless named.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

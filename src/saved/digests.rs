@@ -13,6 +13,7 @@ use crate::evidence::hashing::sha256_of;
 use crate::names::Outcome;
 use crate::reports::conformance::Conformance;
 use crate::reports::json::{document, to_pretty_string};
+use crate::reports::service::known_defects;
 use crate::reports::service::result::ServiceResult;
 use crate::reports::write_atomically;
 use crate::verdict::RunReport;
@@ -42,13 +43,21 @@ impl VerdictDigests {
 }
 
 /// The SHA-256 of `report.json` as compact JSON with sorted keys. Its root hash counts as null,
-/// because that covers this digest.
+/// because that covers this digest. Its known defects are left out.
 pub(crate) fn report_digest(mut report: Value) -> String {
+    remove_known_defects(report.get_mut("service"));
     if let Some(root_hash) = report.pointer_mut("/run/root_hash") {
         *root_hash = Value::Null;
     }
     report.sort_all_objects();
     sha256_of(report.to_string().as_bytes())
+}
+
+/// A later release knows other defects, which must not make a report look edited.
+pub(crate) fn remove_known_defects(service: Option<&mut Value>) {
+    if let Some(Value::Object(fields)) = service {
+        fields.remove(known_defects::JSON_KEY);
+    }
 }
 
 /// The SHA-256 of the outcomes alone, which a conformance report has too.
@@ -110,6 +119,8 @@ mod tests {
         let report = json!({"version": 2, "run": {"seed": 7, "root_hash": "abc"}});
         let text = r#"{"run":{"root_hash":null,"seed":7},"version":2}"#;
         assert_eq!(report_digest(report), sha256_of(text.as_bytes()));
+        let with_defects = json!({"service": {"findings": [], "known_defects": [{"id": "a"}]}});
+        assert_eq!(report_digest(with_defects), sha256_of(br#"{"service":{"findings":[]}}"#));
         let cells = ListedCells::from([("b", "failed"), ("a", "passed")]);
         assert_eq!(outcomes_digest(&cells), sha256_of(br#"[["a","passed"],["b","failed"]]"#));
     }

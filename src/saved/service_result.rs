@@ -12,7 +12,8 @@ use crate::reports::service::ServiceRun;
 use crate::reports::service::comparison::read_changes;
 use crate::reports::service::evidence::{ScenarioEvidence, read_footprint, tests_only_services};
 use crate::reports::service::facts::ServiceFacts;
-use crate::reports::service::result::ServiceResult;
+use crate::reports::service::known_defects::{KnownDefect, Observations};
+use crate::reports::service::result::{Scenario, ServiceResult};
 use crate::verdict::CellReport;
 
 /// A cell of the run, and the part in which it got its result.
@@ -29,12 +30,13 @@ impl SavedRun {
         }
         let is_service = tests_only_services(self.parts.iter().map(|part| &part.evidence.plan));
         is_service.then(|| {
-            ServiceResult::new(&ServiceRun {
+            let scenarios = self.read_scenarios(dir, &cells);
+            let result = ServiceResult::new(&ServiceRun {
                 report: &self.report,
                 facts: &ServiceFacts::merge(
                     self.parts.iter().filter_map(|part| part.facts.as_ref()),
                 ),
-                scenarios: &self.read_scenarios(dir, &cells),
+                scenarios: &scenarios,
                 footprint: cells.first().and_then(|(cell, part)| {
                     let source = HistorySource::Disk(&part.evidence.files);
                     read_footprint(&part.evidence.plan, cell, source)
@@ -46,8 +48,29 @@ impl SavedRun {
                         HistorySource::Disk(&part.evidence.files),
                     )
                 }),
-            })
+            });
+            let known_defects = self.known_defects(&cells, &scenarios, &result.scenarios);
+            ServiceResult { known_defects, ..result }
         })
+    }
+
+    /// `evidence` is in the order of `cells`.
+    fn known_defects(
+        &self,
+        cells: &[LocatedCell<'_>],
+        evidence: &[ScenarioEvidence<'_>],
+        scenarios: &[Scenario],
+    ) -> Vec<KnownDefect> {
+        let mut observations = Observations::default();
+        for part in &self.parts {
+            observations.add_run(&part.evidence.plan, HistorySource::Disk(&part.evidence.files));
+        }
+        let mut suspicions = Vec::new();
+        for ((_, part), scenario) in cells.iter().zip(evidence) {
+            let source = HistorySource::Disk(&part.evidence.files);
+            suspicions.extend(observations.suspicions(scenario, source));
+        }
+        observations.known_defects(&suspicions, scenarios)
     }
 
     /// Reads small histories in parallel, and large ones one at a time to bound memory.

@@ -363,7 +363,7 @@ fn rerun_command(cell: &Cell, run: &RunRecord) -> String {
 }
 
 /// The version that the runner read from the server. A self-reported one does not count.
-pub(super) fn server_version(history: Option<&History>, kind: ServerKind) -> Option<String> {
+pub(crate) fn server_version(history: Option<&History>, kind: ServerKind) -> Option<String> {
     history?.attested_versions().find_map(|attested| {
         let is_of_server = attested.subject == AttestedComponent::Server(kind);
         (is_of_server && attested.grade != EvidenceSource::Claimed)

@@ -390,8 +390,10 @@ fn every_schema_object_is_closed_and_requires_all_its_properties() {
                 "" => &["crash_map", "service"],
                 // Only a pipeline has it.
                 "/$defs/service_finding" => &["at_fault"],
-                // They need `allow`, `--against`, a serial run, and a difference.
-                "/$defs/service" => &["allowed", "comparison", "footprint", "rulings"],
+                // Each is left out if the run has nothing for it.
+                "/$defs/service" => {
+                    &["allowed", "comparison", "footprint", "known_defects", "rulings"]
+                }
                 // Only a failure has them.
                 "/$defs/service/properties/risks/items" => &["settings"],
                 // Only a question has them.

@@ -23,6 +23,9 @@ pub(super) fn message(result: &ServiceResult, cell: &CellReport) -> Option<Strin
     let failure = finding.failures().find(|failure| failure.scenario.cell == cell.id);
     let stall = failure.filter(|failure| failure.kind == ResultKind::Stall);
     let detail = stall.map_or(&cell.reason, |failure| &failure.result);
+    if let Some(defect) = failure.and_then(|failure| result.defect_behind(&failure.scenario)) {
+        return Some(format!("{headline}. Likely cause: {}", defect.as_cause()));
+    }
     Some(match &finding.cause {
         Some(cause) => format!("{headline}. Likely cause: {}", cause.description),
         None => format!("{headline}: {detail}"),

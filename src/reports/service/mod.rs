@@ -18,6 +18,7 @@ mod failures;
 mod folding;
 mod footprint;
 mod groups;
+pub(crate) mod known_defects;
 pub(crate) mod matrix;
 pub(crate) mod page;
 mod queries;

@@ -50,6 +50,9 @@ pub(crate) fn render(
     let max_lines = MAX_ENDING_LINES + result.upgrade_steps.len();
     let fits = |max_gaps: &usize| ending(*max_gaps).lines().count() <= max_lines;
     let max_gaps = (1..=result.not_tested.len()).rfind(fits).unwrap_or(1);
+    let mut known_defects = Section::default();
+    result.add_known_defects(&mut known_defects);
+    problems.extend((!known_defects.fields.is_empty()).then_some(known_defects));
     if !result.server_config.is_empty() {
         let mut settings = Section::default();
         settings.text("Settings", &result.server_config.join("\n"));

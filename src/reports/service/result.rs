@@ -9,6 +9,7 @@ use super::comparison::Comparison;
 use super::discovered::Discovered;
 use super::explanation::Explanation;
 use super::facts::Combination;
+use super::known_defects::KnownDefect;
 use super::rulings::RuledDifferences;
 use crate::checks::service::baseline::IgnoreReason;
 use crate::checks::service::risks::Risk;
@@ -22,6 +23,9 @@ use crate::verdict::diagnosis::{CauseKind, Symptom};
 pub struct ServiceResult {
     /// One for each bug.
     pub(crate) findings: Vec<ServiceFinding>,
+    /// They come from the records of this release, so `verify` does not compare them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) known_defects: Vec<KnownDefect>,
     /// Without the allowed ones.
     pub(crate) risks: Vec<ObservedRisk>,
     /// The entries of `allow` that the run has needed.

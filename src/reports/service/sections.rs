@@ -155,16 +155,18 @@ impl ServiceResult {
         if let Some(at_fault) = &finding.at_fault {
             section.text("At fault", &at_fault.description);
         }
+        let has_defect = self.add_defect_causes(&mut section, finding);
         if let Some(cause) = &finding.cause {
-            section.text("Likely cause", &cause.description);
+            section.text(if has_defect { "Or else" } else { "Likely cause" }, &cause.description);
             section.text("Evidence", &cause.evidence);
             section.text("Usual fix", &cause.fix);
             if let Some(kind) = &cause.kind {
                 section.text("Example", &format!("`ackproof explain {}`", serialized_name(kind)));
             }
-        } else if finding.example.kind != ResultKind::VersionComparison {
+        } else if !has_defect && finding.example.kind != ResultKind::VersionComparison {
             section.text("Likely cause", "No cause was found.");
         }
+        self.add_defect_hints(&mut section, finding);
         for hint in &finding.hints {
             section.text("Hint", hint);
         }
@@ -204,6 +206,7 @@ impl ServiceResult {
         section.text("Accepted", &comparison.accepted.join(", "));
         let changes = [comparison.changes.as_slice(), comparison.log_changes.as_slice()].concat();
         section.text("Changed", &changes.join("\n"));
+        self.add_defect_changes(&mut section);
         Some(section)
     }
 
@@ -220,6 +223,9 @@ impl ServiceResult {
         for risk in self.risks.iter().filter(|risk| !risk.is_denied && detail == Detail::Brief) {
             let name = risk.risk.name();
             section.text("Risk", &format!("{} (`ackproof explain {name}`)", risk.headline));
+        }
+        if detail == Detail::Full {
+            self.add_known_defects(&mut section);
         }
         for entry in &self.allowed {
             section.text("Allowed", &format!("`{entry}`: {}", advice(entry.risk).headline));

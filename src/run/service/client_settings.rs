@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use crate::evidence::event::setting::UsedSetting;
 use crate::evidence::event::{Event, Process};
 use crate::names::Role;
-use crate::names::client_setting::{ClientSetting, TrafficFact};
+use crate::names::client_setting::ClientSetting;
 use crate::run::unit::context::UnitContext;
 use crate::servers::proxy::UnitConnections;
 
@@ -28,10 +28,7 @@ pub(crate) fn attach(context: &Arc<UnitContext>, broker: &UnitConnections) {
         }
         let is_redrive_position = matches!(setting, ClientSetting::StartsAtEarliest(_))
             && context.role(process) == Some(Role::Redriver);
-        // A send whose result a fault has withheld would look concurrent with the next one.
-        let is_sound_under_faults =
-            matches!(setting, ClientSetting::Traffic(fact) if fact != TrafficFact::ConcurrentSends);
-        if !is_reference && !is_redrive_position && !is_sound_under_faults {
+        if !is_reference && !is_redrive_position && !setting.is_recorded_under_faults() {
             return;
         }
         let used = UsedSetting { worker: context.worker_name(process).to_owned(), setting };

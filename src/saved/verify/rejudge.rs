@@ -10,7 +10,7 @@ use super::fields;
 use crate::reports::json::{Document, document};
 use crate::reports::service::result::ServiceResult;
 use crate::saved::combine;
-use crate::saved::digests::{VerdictDigests, report_digest};
+use crate::saved::digests::{VerdictDigests, remove_known_defects, report_digest};
 use crate::saved::parts::{SavedRun, is_merged};
 use crate::verdict::{HistoryRef, REVISION, WORDING_REVISION};
 
@@ -93,7 +93,10 @@ impl RejudgedRun {
     }
 
     pub(crate) fn check_report(&self, stored: &Document) -> Differences {
-        let current = document(&self.run.report, self.service.as_ref());
+        let mut stored = stored.clone();
+        let mut current = document(&self.run.report, self.service.as_ref());
+        remove_known_defects(stored.service.as_mut());
+        remove_known_defects(current.service.as_mut());
         let (stored_json, current_json) = (json!(stored), json!(current));
         let edits = fields::differences(&stored_json, &current_json);
         if edits.is_empty() || !self.is_older_revision() {
@@ -101,7 +104,7 @@ impl RejudgedRun {
         }
         // The `service` object of an older revision is compared only by its results.
         let has_service = stored.service.is_some();
-        let stored = &Document { service: None, ..stored.clone() };
+        let stored = &Document { service: None, ..stored };
         let current = Document { service: None, ..current };
         let mut differences = self.compare_older_report(stored, &current);
         if differences.is_empty() && self.has_current_wording() {

@@ -71,6 +71,12 @@ impl CauseKind {
         if is_duplicate { Self::DuplicateFails } else { Self::NewEventConflicts }
     }
 
+    /// Whether its evidence is only that the service did nothing more, which a defect of its client
+    /// can cause too. Every other cause shows a mistake in the service's own requests.
+    pub(crate) fn is_only_inaction(self) -> bool {
+        matches!(self, Self::NoRetry | Self::StopsAfterRebalance | Self::StopsAfterFailover)
+    }
+
     /// Whether this mistake also looks like `other` under some faults, so that one fix covers both.
     pub(super) fn explains(self, other: Self) -> bool {
         let consequences: &[Self] = match self {

@@ -206,3 +206,13 @@ fn the_optional_objects_fit_the_schema_and_the_released_type() {
         serde_json::from_value::<Document>(report).unwrap();
     }
 }
+
+#[test]
+fn the_defects_that_another_release_knows_are_no_edit() {
+    let saved = SavedRun::with_facts();
+    saved.run("judge", 1);
+    edit_json(&saved.dir.join("report.json"), |report| {
+        report["service"]["known_defects"] = json!([{"id": "of-another-release"}]);
+    });
+    saved.run("verify", 0);
+}
