@@ -56,6 +56,9 @@ mod saved;
 #[cfg(not(checks_only))]
 mod host;
 
+#[cfg(all(feature = "servers", not(checks_only)))]
+mod dependencies;
+
 #[cfg(not(checks_only))]
 mod servers;
 

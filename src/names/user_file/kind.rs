@@ -45,6 +45,8 @@ impl FileKind {
     pub(crate) const CONFORMANCE: Self =
         Self::file("a conformance document", 16 * MIB, CHECK_PATH).or_pipe();
     pub(crate) const COMPOSE: Self = Self::file("a Compose file", 16 * MIB, CHECK_PATH);
+    /// A uv.lock lists every wheel, which takes several KiB for each package.
+    pub(crate) const DEPENDENCIES: Self = Self::file("a dependency file", 256 * MIB, CHECK_PATH);
     /// Any other file of a project. It is only searched, so a caller skips one that it cannot read.
     pub(crate) const PROJECT_FILE: Self = Self::file("a project's other files", MIB, CHECK_PATH);
 

@@ -129,6 +129,7 @@ fn the_manual_states_each_limit() {
         FileKind::RESPONSE_BODY,
         FileKind::CONFORMANCE,
         FileKind::COMPOSE,
+        FileKind::DEPENDENCIES,
         FileKind::PROJECT_FILE,
     ] {
         let pipe = if kind.can_be_pipe { "yes" } else { "no" };
