@@ -88,8 +88,8 @@ fn with_aiokafka(history: &History, version: &str) -> History {
 
 /// Judges a recorded scenario as a bump from aiokafka 0.14.0 to 0.15.0, in which these have run.
 fn judge_bump(recording: &str, scenario: &str, [old, new]: [&str; 2]) -> RunReport {
-    let Evidence { plan, run, mut histories, root_hash } = Recording::named(recording).evidence;
-    let mut plan = plan.with_cells(|cell| cell.name() == scenario);
+    let Evidence { mut plan, run, mut histories, root_hash } = Recording::named(recording).evidence;
+    plan.cells.retain(|cell| cell.name() == scenario);
     let serial = plan.unit(&plan.cells[0].baseline).expect("a serial run").clone();
     let recorded = histories[&serial.id].clone().expect("a history");
     let old_id = UnitId::parse(&serial.id).in_trial(Trial::Old);
