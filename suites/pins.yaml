@@ -6,16 +6,23 @@ kind: pins
 # version in its worker's manifest.
 clients:
   current: {}
-  previous: {pulsar-client-java: 4.0.13, kafka-clients: 4.1.2}
+  previous:
+    confluent-kafka: 2.16.1
+    franz-go: 1.22.4
+    kafka-clients: 4.3.1
+    pulsar-client-go: 0.20.0
+    pulsar-client-java: 4.2.4
+    rdkafka: 0.39.0
 sets:
   current:
+    pulsar: 5.0.2
+    kafka: 4.4.0
+    postgres: 19
+  previous:
     pulsar: 4.2.4
     kafka: 4.3.1
     postgres: 17
-  previous:
-    pulsar: 4.0.7
-    kafka: 4.1.2
-    postgres: 15
+  # The newest supported servers. They equal `current` until a newer release is supported.
   next:
     pulsar: 5.0.2
     kafka: 4.4.0

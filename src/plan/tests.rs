@@ -337,19 +337,19 @@ fn controls_run_once_per_client_and_baselines_once_per_server() {
         .filter(|unit| unit.role.is_control())
         .map(|unit| unit.server.pin.as_str())
         .collect();
-    assert_eq!(controls, BTreeSet::from(["4.2.4", "4.3.1"]), "the first set's servers only");
+    assert_eq!(controls, BTreeSet::from(["4.4.0", "5.0.2"]), "the first set's servers only");
     let baselines = plan.units.iter().filter(|unit| unit.role == UnitRole::Baseline).count();
     assert_eq!(baselines, 4);
-    let older = plan.cells.iter().find(|cell| cell.id.contains("@kafka-4.1.2")).unwrap();
-    assert!(older.controls[0].unit.contains("@kafka-4.3.1"), "{:?}", older.controls);
-    assert!(older.baseline.contains("@kafka-4.1.2"));
+    let older = plan.cells.iter().find(|cell| cell.id.contains("@kafka-4.3.1")).unwrap();
+    assert!(older.controls[0].unit.contains("@kafka-4.4.0"), "{:?}", older.controls);
+    assert!(older.baseline.contains("@kafka-4.3.1"));
 }
 
 #[test]
 fn a_control_is_its_scenario_with_one_defect() {
     let plan = plan(&request());
-    let no_inbox = unit(&plan, "sigkill-before-ack@kafka-4.3.1+rdkafka~no-inbox");
-    let subject = unit(&plan, "sigkill-before-ack@kafka-4.3.1+rdkafka");
+    let no_inbox = unit(&plan, "sigkill-before-ack@kafka-4.4.0+rdkafka~no-inbox");
+    let subject = unit(&plan, "sigkill-before-ack@kafka-4.4.0+rdkafka");
     assert_eq!(no_inbox.workers["consumer"].pattern.as_deref(), Some("no-inbox"));
     assert_eq!(no_inbox.faults, subject.faults);
     assert_eq!(no_inbox.checks, subject.checks);
@@ -367,15 +367,15 @@ fn a_control_is_its_scenario_with_one_defect() {
 #[test]
 fn the_scope_has_the_settings_that_checks_need() {
     let plan = plan(&request());
-    let late = unit(&plan, "past-limit@kafka-4.3.1");
+    let late = unit(&plan, "past-limit@kafka-4.4.0");
     assert_eq!(late.scope.ack_timeout_ms, Some(1500));
     assert!(late.scope.drained);
     assert_eq!(late.scope.delivery_cap, 100);
     assert_eq!(late.scope.redriver, None);
     assert_eq!(late.scope.destinations, BTreeSet::from(["billing".to_owned()]));
     assert_eq!(late.scope.pins.len(), 3);
-    assert_eq!(unit(&plan, "past-limit@pulsar-4.2.4").scope.ack_timeout_ms, Some(1000));
-    let redrive = unit(&plan, "interrupted@kafka-4.3.1");
+    assert_eq!(unit(&plan, "past-limit@pulsar-5.0.2").scope.ack_timeout_ms, Some(1000));
+    let redrive = unit(&plan, "interrupted@kafka-4.4.0");
     assert_eq!(redrive.scope.redriver.as_deref(), Some(REDRIVER));
     assert_eq!(unit(&plan, "missing-subscription@").scope.redriver, None);
 }
@@ -384,11 +384,11 @@ fn the_scope_has_the_settings_that_checks_need() {
 fn waits_come_from_the_configured_timers() {
     let plan = plan(&request());
     let sum = |part: &str| unit(&plan, part).waits.iter().map(|wait| wait.ms).sum::<u64>();
-    assert_eq!(sum("inside-limit@kafka-4.3.1+rdkafka"), 600);
-    assert_eq!(sum("past-limit@pulsar-4.2.4+pulsar"), 1000);
-    assert_eq!(sum("sigkill-before-ack@kafka-4.3.1+rdkafka"), 0, "a static member");
-    assert_eq!(sum("missing-topic@kafka-4.3.1"), 540, "refusal, and two backoffs");
-    assert_eq!(sum("baseline@kafka-4.3.1"), 0);
+    assert_eq!(sum("inside-limit@kafka-4.4.0+rdkafka"), 600);
+    assert_eq!(sum("past-limit@pulsar-5.0.2+pulsar"), 1000);
+    assert_eq!(sum("sigkill-before-ack@kafka-4.4.0+rdkafka"), 0, "a static member");
+    assert_eq!(sum("missing-topic@kafka-4.4.0"), 540, "refusal, and two backoffs");
+    assert_eq!(sum("baseline@kafka-4.4.0"), 0);
 }
 
 #[test]
@@ -404,7 +404,7 @@ fn a_killed_dynamic_member_adds_a_session_timeout_wait() {
         }
     }
     let plan = build(&loaded, &request()).unwrap();
-    let waits = &unit(&plan, "sigkill-before-ack@kafka-4.3.1").waits;
+    let waits = &unit(&plan, "sigkill-before-ack@kafka-4.4.0").waits;
     assert_eq!(waits[0].ms, 45_000, "librdkafka's default");
 }
 

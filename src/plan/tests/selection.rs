@@ -35,7 +35,7 @@ fn filters_select_the_matching_cells() {
     for (text, expected) in [
         ("all()", ids_where(&|_| true)),
         ("broker(kafka)", ids_where(&kafka)),
-        ("broker(kafka-4.1.*)", ids_where(&|cell| kafka(cell) && cell.server_pin == "4.1.2")),
+        ("broker(kafka-4.3.*)", ids_where(&|cell| kafka(cell) && cell.server_pin == "4.3.1")),
         ("property(redrive) and broker(kafka)", ids_where(&|cell| kafka(cell) && redrive(cell))),
         ("not property(redrive)", ids_where(&|cell| !redrive(cell))),
         ("property(redrive) or broker(kafka)", ids_where(&|cell| kafka(cell) || redrive(cell))),
@@ -103,7 +103,7 @@ fn a_cell_keeps_its_shard_when_other_scenarios_are_removed() {
 
 #[test]
 fn an_empty_shard_is_an_error() {
-    let single_cell = "id(redrive/interrupted@kafka-4.3.1*)";
+    let single_cell = "id(redrive/interrupted@kafka-4.4.0*)";
     let parts: Vec<_> = (1..=2)
         .map(|index| {
             let shard = Some(format!("{index}/2"));
@@ -251,11 +251,11 @@ fn a_reduced_plan_keeps_the_units_of_its_cells() {
 
 #[test]
 fn an_override_changes_the_pin_of_every_set() {
-    let overrides = vec!["kafka=4.4.0".to_owned()];
+    let overrides = vec!["kafka=4.2.0".to_owned()];
     let plan = plan(&Request { overrides, ..request() });
     let kafka = plan.cells.iter().filter(|cell| cell.broker == BrokerKind::Kafka);
     let pins: BTreeSet<&str> = kafka.map(|cell| cell.server_pin.as_str()).collect();
-    assert_eq!(pins, BTreeSet::from(["4.4.0"]));
+    assert_eq!(pins, BTreeSet::from(["4.2.0"]));
 }
 
 #[test]

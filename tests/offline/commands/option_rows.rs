@@ -81,7 +81,7 @@ const SELECTION: &[Row] = &[
         "suites fixtures/suites/kafka-only.yaml --profile kafka-only",
     ),
     ("sets", "", "--set previous"),
-    ("pins", "", "--pin kafka=4.4.0"),
+    ("pins", "", "--pin kafka=4.1.2"),
     ("clients", "", "--clients oldest"),
     ("producer", "", "--producer rdkakfa"),
     ("filters", "", "--filter broker(kafka)"),
@@ -245,7 +245,7 @@ const CHAOS: &[Row] = &[
     ("broker", "", "--broker pulsar"),
     ("workers", "", "--workers python"),
     ("timeout", "", "--timeout 77"),
-    ("pins", "", "--pin kafka=4.4.0"),
+    ("pins", "", "--pin kafka=4.1.2"),
 ];
 
 const SWEEP: &[Row] = &[
@@ -254,7 +254,7 @@ const SWEEP: &[Row] = &[
     ("suite", "", "--suite suites/at-least-once/undisturbed.yaml"),
     ("pattern", "", "--pattern no-inbox"),
     ("set", "", "--set previous"),
-    ("pins", "", "--pin kafka=4.4.0"),
+    ("pins", "", "--pin kafka=4.1.2"),
     ("out", "", "--out src"),
     ("quiet", "", "--quiet"),
 ];

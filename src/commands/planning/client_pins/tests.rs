@@ -26,9 +26,10 @@ fn plan_with_pin(pin: &str, library: &str) -> Result<Plan, Vec<Problem>> {
 fn a_pin_selects_one_variant_and_a_rerun_finds_it() {
     for (pin, library, worker) in [
         ("kafka-clients=3.7.1", "kafka-clients", "java-kafka-clients-3.7.1"),
-        ("kafka-clients=4.3.1", "kafka-clients", "java"),
-        ("kafka-clients=4.3.1@Cargo.toml", "kafka-clients", "java-kafka-clients-4.3.1-local"),
+        ("kafka-clients=4.4.0", "kafka-clients", "java"),
+        ("kafka-clients=4.4.0@Cargo.toml", "kafka-clients", "java-kafka-clients-4.4.0-local"),
         ("franz-go=v1.18.0", "franz-go", "go-franz-go-1.18.0"),
+        ("rdkafka=0.39.0", "rdkafka", "rust-rdkafka-0.39.0"),
         ("pulsar-rs=6.9.0", "pulsar", "rust-pulsar-6.9.0"),
         ("pulsar=4.0.7", "pulsar", "rust"),
     ] {
