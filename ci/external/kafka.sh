@@ -2,7 +2,7 @@
 # Sourced by `check`: three Kafka nodes with TLS, SASL and ACLs that allow only the prefix `ap-`.
 # They keep Kafka's default session timeout limits, and create topics on request.
 
-version=${version:-4.3.1}
+version=${version:-4.4.0}
 # shellcheck disable=SC2034 # read by `check`
 earlier_topic=ap-earlier
 SECRET=$(openssl rand -hex 16)

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154
 # Sourced by `check`: Pulsar with TLS and tokens. The test role administers only its own tenant.
 
-version=${version:-4.2.4}
+version=${version:-5.0.2}
 # shellcheck disable=SC2034 # read by `check`
 earlier_topic=staging/ap-earlier/orders
 # Real clusters are not named `standalone`, and the broker rejects requests that name another one.

@@ -45,14 +45,14 @@ mod extended {
         assert!(reason.starts_with("bookie "), "{reason}");
         assert!(reason.contains("exited with code 1; last log lines:"), "{reason}");
         // A bookie prints its usage after the error, so only the saved log has the cause.
-        assert!(output.read_file("logs/pulsar-4.2.4-bookie-1.log").contains("NoSuchStorage"));
+        assert!(output.read_file("logs/pulsar-5.0.2-bookie-1.log").contains("NoSuchStorage"));
         expect_cleaned_up(&output);
     }
 
     #[test]
     #[ignore = "needs a container engine"]
     fn ctrl_c_and_sigkill_leave_nothing_behind() {
-        for stage in ["postgres 17: ready", "phase failover"] {
+        for stage in ["postgres 19: ready", "phase failover"] {
             let (mut runner, out_dir) = spawn_ackproof(&OWNER_KILLED);
             let mut progress = take_stderr(&mut runner);
             wait_for_line(&mut progress, &[stage]);

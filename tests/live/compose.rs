@@ -28,7 +28,7 @@ fn text_below(folder: &Path) -> String {
 /// An image with Bash that needs no registry if the local server images are used.
 fn base_image() -> &'static str {
     let local = "ackproof/base:bookworm";
-    if has_image(local) { local } else { "postgres:17" }
+    if has_image(local) { local } else { "postgres:19" }
 }
 
 /// The host's address on the default bridge. It is read from a container, because an engine lists

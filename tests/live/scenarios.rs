@@ -86,8 +86,8 @@ mod extended {
     fn the_quick_profile_passes_on_the_previous_versions() {
         let output = run(&["run", "suites", "--profile", "quick", "--set", "previous"]);
         expect_all_passed(&output, 11);
-        assert_eq!(output.cell("redrive/interrupted@kafka")["broker"]["attested"], "4.1.2");
-        assert_eq!(output.cell("redrive/interrupted@pulsar")["broker"]["attested"], "4.0.7");
+        assert_eq!(output.cell("redrive/interrupted@kafka")["broker"]["attested"], "4.3.1");
+        assert_eq!(output.cell("redrive/interrupted@pulsar")["broker"]["attested"], "4.2.4");
         expect_quick_evidence(&output.cells());
         expect_tampered_history_is_detected(&output);
     }
@@ -100,10 +100,10 @@ mod extended {
         let cells = output.cells();
         assert!(cells.len() >= 13, "{}", output.stdout);
         for (id_prefix, check) in [
-            ("at-least-once/sigkill-before-ack@kafka-4.3.1+rdkafka-0.39.0~no-inbox", "effects"),
-            ("at-least-once/sigkill-before-ack@pulsar-4.2.4+pulsar-6.9.1~ack-then", "conserved"),
-            ("dead-letter/missing-topic@kafka-4.3.1+rdkafka-0.39.0~log-and-ack", "conserved"),
-            ("redrive/interrupted@pulsar-4.2.4+pulsar-6.9.1~ack-before", "conserved"),
+            ("at-least-once/sigkill-before-ack@kafka-4.4.0+rdkafka-0.40.0~no-inbox", "effects"),
+            ("at-least-once/sigkill-before-ack@pulsar-5.0.2+pulsar-6.9.1~ack-then", "conserved"),
+            ("dead-letter/missing-topic@kafka-4.4.0+rdkafka-0.40.0~log-and-ack", "conserved"),
+            ("redrive/interrupted@pulsar-5.0.2+pulsar-6.9.1~ack-before", "conserved"),
         ] {
             let cell = output.cell(id_prefix);
             assert_eq!(cell["outcome"], "fail", "{id_prefix}");

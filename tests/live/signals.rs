@@ -276,7 +276,7 @@ mod extended {
     fn ctrl_c_cancels_the_wait_for_booting_servers() {
         let context_dir = tempfile::tempdir().expect("a temporary directory");
         let never_ready =
-            "FROM ackproof/base-jre:bookworm-17\nENTRYPOINT [\"sh\", \"-c\", \"sleep 9999\"]\n";
+            "FROM ackproof/base-jre:25\nENTRYPOINT [\"sh\", \"-c\", \"sleep 9999\"]\n";
         std::fs::write(context_dir.path().join("Dockerfile"), never_ready).expect("written");
         let context_path = context_dir.path().display().to_string();
         docker(&["build", "-q", "-t", "ackproof/postgres:17.97", &context_path]);
@@ -297,7 +297,7 @@ mod extended {
         let mut child = runner.spawn().expect("ackproof starts");
         let mut progress = take_stderr(&mut child);
         // The broker is up, so the database has been booting for seconds.
-        wait_for_line(&mut progress, &["server kafka 4.3.1: ready"]);
+        wait_for_line(&mut progress, &["server kafka 4.4.0: ready"]);
         send_signal(&child, Signal::SIGINT);
         let output = wait_for_exit(child, progress, out_dir);
         docker(&["rmi", "ackproof/postgres:17.97"]);

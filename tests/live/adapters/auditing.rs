@@ -38,7 +38,7 @@ struct Case {
 #[ignore = "needs a container engine"]
 async fn auditing_keeps_the_results_of_sql_and_misses_no_change() {
     let cases: Vec<Case> = serde_saphyr::from_str(include_str!("auditing.yaml")).unwrap();
-    for pin in pins_from_env("ACKPROOF_LIVE_POSTGRES", "17") {
+    for pin in pins_from_env("ACKPROOF_LIVE_POSTGRES", "19") {
         let database = DatabaseServer::start(&pin).await;
         database.effects_db.create_worker_role().await.unwrap();
         let version = database.effects_db.version().await.unwrap();

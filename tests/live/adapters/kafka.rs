@@ -18,7 +18,7 @@ use super::{BrokerServer, pins_from_env, topology};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs a container engine"]
 async fn the_adapter_reads_and_administers_a_kafka_broker() {
-    for pin in pins_from_env("ACKPROOF_LIVE_KAFKA", "4.3.1") {
+    for pin in pins_from_env("ACKPROOF_LIVE_KAFKA", "4.4.0") {
         let server = BrokerServer::start(BrokerKind::Kafka, &pin).await;
         let broker = server.broker.as_ref();
         let attestation = broker.attest(server.run_attest_command().as_deref()).await.unwrap();

@@ -15,7 +15,7 @@ use super::{BrokerServer, pins_from_env, topology};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs a container engine"]
 async fn the_adapter_reads_and_administers_a_pulsar_broker() {
-    for pin in pins_from_env("ACKPROOF_LIVE_PULSAR", "4.2.4") {
+    for pin in pins_from_env("ACKPROOF_LIVE_PULSAR", "5.0.2") {
         let server = BrokerServer::start(BrokerKind::Pulsar, &pin).await;
         let attestation = server.broker.attest(None).await.unwrap();
         assert_eq!(attestation.version, pin);

@@ -13,7 +13,7 @@ use super::pins_from_env;
 #[tokio::test]
 #[ignore = "needs a container engine"]
 async fn a_worker_cannot_read_the_handling_log_set_timestamps_or_access_the_audit() {
-    for pin in pins_from_env("ACKPROOF_LIVE_POSTGRES", "17") {
+    for pin in pins_from_env("ACKPROOF_LIVE_POSTGRES", "19") {
         let database = DatabaseServer::start(&pin).await;
         database.effects_db.create_worker_role().await.unwrap();
         database.effects_db.create_unit_schema("u1", "u1.", &[]).await.unwrap();
@@ -47,7 +47,7 @@ async fn a_worker_cannot_read_the_handling_log_set_timestamps_or_access_the_audi
 async fn batches_are_audited_row_by_row_in_commit_order() {
     let insert = "INSERT INTO effects (event_id, destination, entity, amount) \
                   SELECT 'e-000' || n, 'billing', 'k-1', n FROM generate_series";
-    for pin in pins_from_env("ACKPROOF_LIVE_POSTGRES", "17") {
+    for pin in pins_from_env("ACKPROOF_LIVE_POSTGRES", "19") {
         let database = DatabaseServer::start(&pin).await;
         database.effects_db.create_worker_role().await.unwrap();
         let unit = database.effects_db.create_unit_schema("u1", "u1.", &[]).await.unwrap();

@@ -40,18 +40,18 @@ fn a_locked_run_requires_a_matching_lock_file() {
 
     run_on_kafka(&["images", "--lock"], &suite_dir).expect_exit_code(0);
     let lock = fs::read_to_string(&lock_path).expect("a lock file");
-    assert!(lock.contains("\"kafka-4.3.1\"") && !lock.contains("pulsar-4"), "{lock}");
+    assert!(lock.contains("\"kafka-4.4.0\"") && !lock.contains("pulsar-5"), "{lock}");
     run_on_kafka(&["run", "--locked"], &suite_dir).expect_exit_code(0);
     let lock_after_run = fs::read_to_string(&lock_path).expect("a lock file");
     assert_eq!(lock_after_run, lock, "a run must not change the lock file");
 
-    let kafka_entry = lock.lines().find(|line| line.contains("\"kafka-4.3.1\"")).expect("an entry");
+    let kafka_entry = lock.lines().find(|line| line.contains("\"kafka-4.4.0\"")).expect("an entry");
     let hash = kafka_entry.split('"').nth(3).expect("a hash");
     let wrong_hash = "0".repeat(64);
     fs::write(&lock_path, lock.replace(hash, &wrong_hash)).expect("written");
     let refused = run_on_kafka(&["run", "--locked"], &suite_dir);
     assert_eq!(refused.exit_code, 3, "{}", refused.stderr);
-    let expected = format!("kafka-4.3.1: expected sha256 {wrong_hash}, found {hash}");
+    let expected = format!("kafka-4.4.0: expected sha256 {wrong_hash}, found {hash}");
     assert!(refused.stderr.contains(&expected), "{}", refused.stderr);
     assert!(!refused.path("plan.json").exists(), "nothing may run");
 

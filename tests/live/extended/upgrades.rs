@@ -45,8 +45,8 @@ fn upgrade_scenarios_with_wrong_expectations_fail() {
     let output = run(&["run", "fixtures/suites/upgrades"]);
     output.expect_exit_code(1);
     for (scenario, reason_part) in [
-        ("refusal-not-expected", "4.1.2 rejected the data: "),
-        ("refusal-that-does-not-come", "4.3.1 accepted data that it should reject"),
+        ("refusal-not-expected", "4.3.1 rejected the data: "),
+        ("refusal-that-does-not-come", "4.4.0 accepted data that it should reject"),
         ("what-is-forgotten", "the ACK from `billing` was lost"),
     ] {
         let cell = output.cell(&format!("upgrades/{scenario}"));

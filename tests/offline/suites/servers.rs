@@ -38,9 +38,9 @@ fn a_pin_gives_the_version_and_the_image() {
 #[test]
 fn a_described_image_changes_the_container_of_its_version_only() {
     let project = Project::new(FULL_SUITE).with_file("vendor.yaml", VENDOR);
-    let other_version = first_unit(&project, ". --pin kafka=4.3.1").server;
-    assert_eq!(other_version, ServerKey::new(ServerKind::Kafka, "4.3.1"));
-    let key = first_unit(&project, ". --pin kafka=4.3.1-vendor").server;
+    let other_version = first_unit(&project, ". --pin kafka=4.4.0").server;
+    assert_eq!(other_version, ServerKey::new(ServerKind::Kafka, "4.4.0"));
+    let key = first_unit(&project, ". --pin kafka=4.4.0-vendor").server;
     let spec = server_spec(&key, NO_ADDRESSES).unwrap();
     let env = |name: &str| spec.env.iter().find(|(key, _)| key == name).unwrap().1.as_str();
     assert_eq!(spec.command, ["serve", env("CLUSTER_ID")]);
@@ -54,7 +54,7 @@ fn a_described_image_changes_the_container_of_its_version_only() {
 fn a_secret_of_an_image_is_not_stored_in_the_plan() {
     let vendor = edited(VENDOR, "    env:\n", "    env:\n      LICENSE_TOKEN: FAKE-9f8e7d6c5b\n");
     let project = Project::new(FULL_SUITE).with_file("vendor.yaml", vendor);
-    let plan = project.plan(". --pin kafka=4.3.1-vendor").to_string();
+    let plan = project.plan(". --pin kafka=4.4.0-vendor").to_string();
     assert!(plan.contains("{env:LICENSE_TOKEN}") && !plan.contains("FAKE"), "{plan}");
 }
 
@@ -110,7 +110,7 @@ fn an_upgrade_suite_uses_the_paths_beside_it_unless_others_are_given() {
     let upgrade_paths = "kind: pins\npaths: [{server: postgres, from: 15, to: 18}]\n";
     let project = Project::new(FULL_SUITE).with_file("own.yaml", upgrade_paths);
     std::os::unix::fs::symlink(SUITES, project.path("shipped")).unwrap();
-    for (extra_file, id_part) in [("", "-to-17"), (" pins.yaml", "-to-17"), (" own.yaml", "-to-18")]
+    for (extra_file, id_part) in [("", "-to-19"), (" pins.yaml", "-to-19"), (" own.yaml", "-to-18")]
     {
         let files = format!("shipped/upgrade/database.yaml{extra_file}");
         project.run(&format!("validate {files}"));

@@ -30,7 +30,7 @@ async fn run_through_proxy(broker_port: u16, spoiler: Spoiler) -> (CliOutput, u3
     let files = tempfile::tempdir().expect("a temporary directory");
     let (cluster, log) = (files.path().join("cluster.yaml"), files.path().join("log"));
     let text = format!(
-        "{{broker: kafka, vendor: x, version: 4.3.1, address: '127.0.0.1:{port}', tls: false}}"
+        "{{broker: kafka, vendor: x, version: 4.4.0, address: '127.0.0.1:{port}', tls: false}}"
     );
     std::fs::write(&cluster, text).expect("a writable directory");
     let cluster = cluster.to_str().expect("UTF-8");
@@ -80,7 +80,7 @@ async fn find_misbehaviour(broker_port: u16, target: (ApiKey, Defect), seed: u8)
 async fn spoiled_responses_neither_crash_the_runner_nor_pass_a_loss() {
     let seed =
         std::env::var("ACKPROOF_LIVE_SEED").map_or(1, |seed| seed.parse().expect("up to 255"));
-    let server = BrokerServer::start(BrokerKind::Kafka, "4.3.1").await;
+    let server = BrokerServer::start(BrokerKind::Kafka, "4.4.0").await;
     let port = server.addresses.link;
     let (unspoiled, _) = run_through_proxy(port, Spoiler::new(None, seed)).await;
     unspoiled.expect_exit_code(1);
