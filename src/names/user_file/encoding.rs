@@ -1,5 +1,8 @@
 //! Decodes text in the encodings that editors and Windows tools write.
 
+use std::borrow::Cow;
+use std::str::Utf8Error;
+
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Encoding, UTF_8};
 
@@ -23,7 +26,11 @@ pub(crate) enum DecodeError {
 
 /// The text without its byte order mark, which overrides the detector. Line endings are kept.
 pub(crate) fn decode(bytes: &[u8]) -> Result<String, DecodeError> {
-    let (text, encoding, is_malformed) = detect(bytes).decode(bytes);
+    let (text, encoding, is_malformed) = match str::from_utf8(bytes) {
+        // The library would validate it again, and is built without optimization.
+        Ok(text) => (Cow::Borrowed(text.strip_prefix('\u{feff}').unwrap_or(text)), UTF_8, false),
+        Err(error) => detect(bytes, error).decode(bytes),
+    };
     let line_of = |offset: usize| 1 + text[..offset].matches('\n').count();
     if is_malformed {
         let offset = text.find(char::REPLACEMENT_CHARACTER).unwrap_or_default();
@@ -35,8 +42,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<String, DecodeError> {
     Ok(text.into_owned())
 }
 
-fn detect(bytes: &[u8]) -> &'static Encoding {
-    let Err(error) = str::from_utf8(bytes) else { return UTF_8 };
+fn detect(bytes: &[u8], error: Utf8Error) -> &'static Encoding {
     let start = error.valid_up_to().saturating_sub(SAMPLE_BYTES);
     let end = bytes.len().min(error.valid_up_to() + SAMPLE_BYTES);
     let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
