@@ -23,7 +23,7 @@ use crate::names::user_file::{self, FileKind, real_path};
 const GOAL: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:tree";
 const POM: &str = "pom.xml";
 /// How many of Maven's error lines a message shows.
-const ERROR_LINES: usize = 3;
+const ERROR_LINES: usize = 5;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum MavenError {
@@ -66,6 +66,13 @@ impl Default for Maven {
         let time_limit = Duration::from_secs(600);
         Self { program: "mvn".into(), launcher_arguments: Vec::new(), time_limit }
     }
+}
+
+/// After a failure, it still has the trees of the modules that Maven could resolve.
+struct Output {
+    trees: Vec<Tree>,
+    log: String,
+    status: ExitStatus,
 }
 
 pub(super) struct Module {
@@ -141,7 +148,16 @@ impl Maven {
             Some((root, siblings)) => (self.run(&root, &modules), siblings),
             None => (self.run(&real_path(project), &[]), Vec::new()),
         };
-        let (trees, log) = output.map_err(failure)?;
+        let Output { trees, log, status } = output.map_err(failure)?;
+        if !status.success() {
+            let error = failure(MavenError::Failed { status, errors: error_lines(&log) });
+            if trees.is_empty() {
+                return Err(error);
+            }
+            clients.errors.push(error);
+        } else if trees.is_empty() {
+            return Err(failure(MavenError::NoTree));
+        }
         let mut unreadable = unreadable_poms(&log);
         for tree in trees {
             let file = match module_of(&modules, &tree) {
@@ -160,8 +176,8 @@ impl Maven {
         Ok(clients)
     }
 
-    /// Returns the trees and the log. An empty `selection` stands for every module.
-    fn run(&self, root: &Path, selection: &[Module]) -> Result<(Vec<Tree>, String), MavenError> {
+    /// An empty `selection` stands for every module.
+    fn run(&self, root: &Path, selection: &[Module]) -> Result<Output, MavenError> {
         let scratch = tempfile::tempdir()?;
         let tree_path = scratch.path().join("tree");
         let log_path = scratch.path().join("log");
@@ -172,21 +188,16 @@ impl Maven {
         let tag = tool::process_tag(&format!("maven{}", scratch.path().display()));
         let status = self.wait_for(command, tag)?;
         let log = String::from_utf8_lossy(&fs::read(log_path)?).into_owned();
-        if !status.success() {
-            return Err(MavenError::Failed { status, errors: error_lines(&log) });
-        }
         let trees = parse_trees(&String::from_utf8_lossy(&fs::read(tree_path).unwrap_or_default()));
-        if trees.is_empty() {
-            return Err(MavenError::NoTree);
-        }
-        Ok((trees, log))
+        Ok(Output { trees, log, status })
     }
 
     fn command(&self, root: &Path, selection: &[Module]) -> Command {
         let folder = root.parent().unwrap_or(root);
         let mut command = Command::new(&self.program);
         command.args(&self.launcher_arguments).current_dir(folder);
-        command.args(["--batch-mode", "--no-transfer-progress", GOAL, "-DappendOutput=true"]);
+        command.args(["--batch-mode", "--no-transfer-progress", "--fail-at-end"]);
+        command.args([GOAL, "-DappendOutput=true"]);
         let mut selected = Vec::new();
         for module in selection.iter().filter(|module| module.is_always_built) {
             let path = real_path(&module.path);

@@ -61,6 +61,13 @@ fn a_dependency_without_a_pom_makes_the_result_incomplete() {
 }
 
 #[test]
+fn a_failed_module_does_not_hide_the_others() {
+    let clients = search(reactor().path(), &maven(&format!("{WRITE_TREES}; exit 1"))).unwrap();
+    assert_eq!(clients.locked.len(), 2);
+    assert!(clients.errors[0].to_string().contains("Maven failed"));
+}
+
+#[test]
 fn a_project_without_dependencies_needs_no_maven() {
     let root = repository(&[("pom.xml", "<project><artifactId>a</artifactId></project>")]);
     let clients = search(root.path(), &maven("exit 1")).unwrap();
