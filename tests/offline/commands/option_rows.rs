@@ -25,6 +25,7 @@ pub(super) const ROWS: &[(&str, &[Row])] = &[
     ("export", EXPORT),
     ("judge", &[("dir", "{inconclusive}", "{passed}")]),
     ("try", &[("against", "", "--against kafka=4.1.2"), ("upgrade", "", "--upgrade kafka=4.1.2")]),
+    ("try", &[("locked", "", "--locked")]),
     ("plan", &[("json", "", "--json")]),
     ("schema", &[("kind", "", "profile")]),
     ("completions", &[("shell", "bash", "fish")]),
@@ -68,6 +69,7 @@ pub(super) const NEEDS_SERVERS: &[(&str, &str)] = &[
     ("service", "init"),
     // It writes to the working directory, as in `init.rs`.
     ("host_command", "init"),
+    ("pins", "init"),
     // It needs a working directory with a service file, as in `service_file.rs`.
     ("no_file", "try chaos"),
 ];
