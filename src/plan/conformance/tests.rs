@@ -73,9 +73,8 @@ fn profiles_have_delivery_scenarios_and_no_application_patterns() {
     }
 }
 
-/// The current Kafka has every feature but the share group's DLQ.
 fn is_supported(cell: &Cell) -> bool {
-    cell.unsupported.as_ref().is_none_or(|lack| lack.capability == super::SHARE_GROUP_DLQ)
+    cell.unsupported.is_none()
 }
 
 #[test]

@@ -211,6 +211,12 @@ fn a_feature_and_a_clause_are_only_as_good_as_their_worst_cell() {
         assert_eq!(standings.clauses[&cell.clauses[0]], expected, "{outcome}");
         assert_eq!(standings.features["transactions"], Standing::Passed);
     }
+}
+
+#[test]
+fn a_feature_of_a_newer_broker_is_absent() {
+    let overrides = vec!["kafka=4.3.1".to_owned()];
+    let plan = plan(&Request { overrides, ..request("kafka.broker", &["java", "rust"]) });
     let standings = standings_after(&plan, |_| {});
     assert_eq!(standings.features["share_group_dlq"], Standing::Absent);
 }
