@@ -83,6 +83,7 @@ impl SweepArguments {
             filters: vec![format!("broker({})", BrokerKind::from(self.broker))],
             ..Request::default()
         };
+        planning::followed_pins::resolve_for(&mut loaded, &request);
         let RunnablePlan { mut plan, manifests } =
             planning::plan_loaded(&loaded, &self.worker, request)?;
         // Only serial runs follow the crash points, and no witness runs.

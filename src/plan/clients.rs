@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::request::Request;
+use super::request::{Request, unresolved_pin};
 use super::unit::UnitTarget;
 use super::{ClientPin, OtherClient};
 use crate::names::{BrokerKind, Role};
@@ -83,7 +83,7 @@ impl ClientSets {
     ) -> Self {
         let mut sets = Vec::new();
         for name in &request.clients {
-            sets.extend(read_set(name, loaded, request, problems));
+            sets.extend(read_set(name, loaded, request, overrides, problems));
         }
         if request.clients.is_empty() {
             sets.push(BTreeMap::new());
@@ -179,6 +179,7 @@ fn read_set(
     name: &str,
     loaded: &LoadedFiles,
     request: &Request,
+    overrides: &BTreeMap<String, String>,
     problems: &mut Vec<Problem>,
 ) -> Option<BTreeMap<String, String>> {
     let Some(pins) = loaded.pins.iter().find(|pins| pins.file.clients.contains_key(name)) else {
@@ -198,6 +199,11 @@ fn read_set(
         if let Some(diagnostic) = unavailable_version(library, &version.value, request) {
             let yaml_path = YamlPath::default().key("clients").key(name).key(library);
             problems.push(pins.source.problem_with_details(Rule::BadPin, &yaml_path, diagnostic));
+        }
+    }
+    for library in pins.file.followed.libraries_of(name) {
+        if !versions.contains_key(library) && !overrides.contains_key(library) {
+            problems.push(unresolved_pin(&pins.source, ["clients", name, library]));
         }
     }
     Some(versions)

@@ -12,7 +12,7 @@ use crate::names::{BrokerKind, Level, ServerKind};
 use crate::suite::definition::manifest::WorkerManifest;
 use crate::suite::definition::pins::{Globs, ProfileFile, compile_glob, is_pin};
 use crate::suite::loading::problem::{Problem, ProblemDetails, suggest};
-use crate::suite::loading::source::YamlPath;
+use crate::suite::loading::source::{SourceFile, YamlPath};
 use crate::suite::validation::rule::Rule;
 use crate::suite::{LoadedFiles, ParsedFile, scenario_id};
 
@@ -143,9 +143,28 @@ pub(super) fn read_pin_sets(
         let mut pins: BTreeMap<ServerKind, String> =
             pins.iter().map(|(server, pin)| (*server, pin.value.clone())).collect();
         pins.extend(overrides.servers.clone());
+        for read in &loaded.pins {
+            for server in read.file.followed.servers_of(name) {
+                let key = server.to_string();
+                if !pins.contains_key(&server) && !request.without.contains(&key) {
+                    problems.push(unresolved_pin(&read.source, ["sets", name, &key]));
+                }
+            }
+        }
         sets.push(PinSet { pins });
     }
     sets
+}
+
+/// The problem for a pin that follows a file which has not been read.
+pub(super) fn unresolved_pin(source: &SourceFile, [section, set, name]: [&str; 3]) -> Problem {
+    let message = format!("the pin of {name} follows a file, which the planner cannot read");
+    let help = format!(
+        "write a version, or override it with `{name}=VERSION`: the library and the folders of \
+         generated suites need plain versions"
+    );
+    let path = YamlPath::default().key(section).key(set).key(name);
+    source.problem_with_help(Rule::BadPin, &path, message, Some(help))
 }
 
 /// The problem for a selected cell whose pin set omits its broker.

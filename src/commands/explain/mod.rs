@@ -29,11 +29,12 @@ use crate::suite::validation::rule::Rule;
 use crate::suite::{self, LoadedFiles, Problem};
 
 /// Sample files by kind, for keywords that the user's suites do not use.
-fn built_in_examples() -> [(&'static str, &'static str); 7] {
+fn built_in_examples() -> [(&'static str, &'static str); 8] {
     [
         ("suite", include_str!("../../../fixtures/suites/valid/every-word.yaml")),
         ("suite", include_str!("../../../fixtures/suites/valid/by-version.yaml")),
         ("pins", embedded::text("suites/pins.yaml")),
+        ("pins", FOLLOWED_PINS),
         ("profile", embedded::text("suites/profiles/quick.yaml")),
         ("deviations", include_str!("../../../fixtures/suites/valid/deviations.yaml")),
         ("fragments", embedded::text("suites/fragments/billing.yaml")),
@@ -41,6 +42,16 @@ fn built_in_examples() -> [(&'static str, &'static str); 7] {
     ]
 }
 
+const FOLLOWED_PINS: &str = "\
+kind: pins
+sets:
+  current:
+    kafka: {file: compose.yaml, service: kafka}
+    postgres: 17
+clients:
+  current:
+    confluent-kafka: {file: requirements.txt}
+";
 const GLOSSARY: &str = "glossary";
 const MAX_EXAMPLE_LINES: usize = 8;
 const MAX_LIST_WIDTH: usize = 96;

@@ -33,6 +33,7 @@ pub(super) fn add_for_request(
             add_variant(workers, &path.library, &path.to, None)?;
         }
     }
+    mark_followed(loaded, request, workers);
     request.manifests = workers.iter().map(|(manifest, _)| manifest.clone()).collect();
     // A local build replaces the published release with the same version.
     let locals = workers.iter().filter(|(manifest, _)| is_local(manifest));
@@ -44,6 +45,24 @@ pub(super) fn add_for_request(
         }
     }
     Ok(())
+}
+
+/// Marks the published versions that the selected sets take from a dependency file.
+fn mark_followed(loaded: &LoadedFiles, request: &Request, workers: &mut WorkerManifests) {
+    let mut followed = Vec::new();
+    for pins in loaded.pins.iter().map(|read| &read.file) {
+        for (name, set) in pins.clients.iter().filter(|(name, _)| request.clients.contains(name)) {
+            let libraries = pins.followed.libraries_of(name);
+            let resolved = libraries.filter_map(|library| set.get_key_value(library));
+            followed.extend(resolved.map(|(library, version)| (library, &version.value)));
+        }
+    }
+    for (manifest, _) in workers.iter_mut().filter(|(manifest, _)| !is_local(manifest)) {
+        for client in manifest.clients.values_mut() {
+            let mut versions = followed.iter().filter(|(library, _)| **library == client.library);
+            client.follows_file = versions.any(|(_, version)| **version == client.version);
+        }
+    }
 }
 
 /// Adds the variants of an earlier run. Only its command line has the paths of local builds.

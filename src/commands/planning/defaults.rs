@@ -137,6 +137,10 @@ impl Suites {
             for set in request.clients.iter().filter_map(|name| read.file.clients.get(name)) {
                 libraries.extend(set.keys().map(String::as_str));
             }
+            // `--pin` may have replaced the version of a pin that follows a file.
+            for name in &request.clients {
+                libraries.extend(read.file.followed.libraries_of(name).map(String::as_str));
+            }
             if is_overlay && !read.source.is_built_in {
                 let paths = read.file.client_paths.iter();
                 libraries.extend(paths.map(|path| path.value.library.as_str()));
@@ -232,16 +236,22 @@ pub(super) fn pins_postgres(request: &Request) -> bool {
         || request.overrides.iter().any(|pin| pin.starts_with("postgres="))
 }
 
-/// Selects the set `current`, or else every set, and leaves out the brokers that have no version.
+/// The named pin sets. Without names, the set `current`, or else every set.
+pub(super) fn sets_or_default(loaded: &LoadedFiles, names: &[String]) -> Vec<String> {
+    let known = || loaded.pins.iter().flat_map(|read| read.file.sets.keys());
+    if !names.is_empty() {
+        names.to_vec()
+    } else if known().any(|name| name == DEFAULT_SET) {
+        vec![DEFAULT_SET.to_owned()]
+    } else {
+        known().cloned().collect()
+    }
+}
+
+/// Selects the default sets, and leaves out the brokers that have no version.
 pub(super) fn complete_versions(loaded: &LoadedFiles, request: &mut Request) {
     let sets = || loaded.pins.iter().flat_map(|read| &read.file.sets);
-    if request.sets.is_empty() {
-        request.sets = if sets().any(|(name, _)| name == DEFAULT_SET) {
-            vec![DEFAULT_SET.to_owned()]
-        } else {
-            sets().map(|(name, _)| name.clone()).collect()
-        };
-    }
+    request.sets = sets_or_default(loaded, &request.sets);
     for pin in &mut request.overrides {
         let Some((name, version)) = pin.split_once('=') else { continue };
         *pin = format!(

@@ -5,6 +5,7 @@ mod built_in;
 pub(crate) mod client_pins;
 pub(crate) mod cluster;
 pub(crate) mod defaults;
+pub(crate) mod followed_pins;
 pub(super) mod generated;
 pub(crate) mod pin;
 mod private_data;
@@ -33,7 +34,7 @@ use crate::suite::{self, LoadedFiles, Problem, read_text};
 const DEFAULT_PROFILE: &str = "quick";
 
 /// A plan and the manifests of its workers.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct RunnablePlan {
     pub plan: Plan,
     /// Each manifest with its worker's directory.
@@ -121,6 +122,14 @@ fn add_libraries<P: AsRef<Path>>(libraries: &mut ClientLibraries, paths: &[P], w
             libraries.add_fallback_manifest(manifest);
         }
     }
+}
+
+/// The client libraries of the default workers.
+pub(crate) fn default_libraries() -> ClientLibraries {
+    let mut libraries = ClientLibraries::default();
+    let workers = worker_dirs::all();
+    add_libraries(&mut libraries, &[&workers], &workers);
+    libraries
 }
 
 /// Loads the files, then does the same as [`plan_loaded`].

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use super::cluster::{ExistingCluster, Reason};
 use super::defaults::{DEFAULT_SET, Suites};
 use super::unused_pins::SetOrigin;
-use super::{RunnablePlan, server_config, unused_pins};
+use super::{RunnablePlan, followed_pins, server_config, unused_pins};
 use crate::commands::error::Error;
 use crate::commands::run_command::RunCommand;
 use crate::plan::{Request, SubjectMode};
@@ -24,7 +24,11 @@ pub(crate) struct Selection {
 
 impl Selection {
     pub(crate) fn load_suites(&self) -> Suites {
-        Suites::load_for(Some(&self.request), &self.paths, self.workers.as_deref())
+        let mut suites =
+            Suites::load_for(Some(&self.request), &self.paths, self.workers.as_deref());
+        let request = self.request_for(&suites);
+        followed_pins::resolve_for(&mut suites.loaded, &request);
+        suites
     }
 
     /// The plan, and the path of its `pins.lock`.

@@ -11,7 +11,7 @@ use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
 use super::{command, exit, output, service_file, stderr};
 use crate::checks::format_count;
 use crate::commands::planning::worker_dirs::{self, WORKERS_DIR, manifest_paths};
-use crate::commands::planning::{defaults, load, server_config};
+use crate::commands::planning::{defaults, followed_pins, load, server_config};
 use crate::names::ServerKind;
 use crate::plan;
 use crate::reports::ci_log::Syntax;
@@ -167,7 +167,8 @@ fn validate_with_manifests(paths: &[PathBuf], workers: Option<&Path>) -> Validat
 }
 
 fn validate_suites<P: AsRef<Path>>(paths: &[P], workers: &Path) -> Validation {
-    let loaded = load(paths, workers);
+    let mut loaded = load(paths, workers);
+    followed_pins::resolve_all(&mut loaded);
     let mut problems = suite::validate(&loaded);
     if !loaded.suites.is_empty() {
         for profile in &loaded.profiles {

@@ -191,6 +191,9 @@ pub struct ClientManifest {
     pub(crate) releases: Option<ClientReleases>,
     /// The calls and option values that `chaos --vary` draws from.
     pub(crate) vary: Option<VarySpec>,
+    /// Whether a dependency file decides this version, and so locks it.
+    #[serde(skip)]
+    pub(crate) follows_file: bool,
 }
 
 /// An alternative version of a client library.

@@ -7,6 +7,7 @@ pub(crate) mod deployment;
 pub(crate) mod deviations;
 pub(crate) mod effective_scenario;
 pub(crate) mod endpoint;
+pub(crate) mod followed_pins;
 pub(crate) mod handler;
 pub(crate) mod id_location;
 pub(crate) mod ignored_options;

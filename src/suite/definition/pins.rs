@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_saphyr::Spanned;
 
+use super::followed_pins::FollowedPins;
 pub(crate) use super::server_image::ServerImage;
 use super::server_pin;
 use crate::checks::spec::swap::ServerUpgradePath;
@@ -16,7 +17,7 @@ use crate::names::{Level, ServerKind};
 use crate::suite::definition::vocabulary::is_safe_name;
 use crate::suite::loading::problem::Problem;
 use crate::suite::loading::source::SourceFile;
-use crate::suite::reference::schema::{Id, Keyed, SafeName, ServerPin};
+use crate::suite::reference::schema::{ClientVersionPin, Id, Keyed, SafeName, ServerPin};
 use crate::suite::validation::location::Location;
 use crate::suite::validation::rule::Rule;
 
@@ -33,7 +34,7 @@ pub struct PinsFile {
     /// Named sets of client library versions, selected with `--clients`. The default is `current`.
     /// A library that a set omits uses the version in its worker's manifest.
     #[serde(default)]
-    #[schemars(with = "BTreeMap<Id, BTreeMap<SafeName, Version>>")]
+    #[schemars(with = "BTreeMap<Id, BTreeMap<SafeName, ClientVersionPin>>")]
     pub clients: BTreeMap<String, BTreeMap<String, Spanned<String>>>,
     /// Server upgrade paths. A scenario with a `swap` fault runs on each path, regardless of the
     /// selected pin set.
@@ -52,6 +53,9 @@ pub struct PinsFile {
     /// broker is for the new version of an upgrade. `--server-config` replaces them.
     #[serde(default)]
     pub(crate) server_config: Vec<String>,
+    /// The entries of `sets` and `clients` that name a file. The loader moves them here.
+    #[serde(skip)]
+    pub(crate) followed: FollowedPins,
 }
 
 /// An upgrade path between two versions of a client library that run in parallel.
@@ -183,9 +187,11 @@ pub(in crate::suite) fn validate_pins(
             problems.extend(server_pin_problem(&location, &pin.value));
         }
         let needed = brokers.iter().copied().chain([ServerKind::Postgres]);
-        let missing = needed.filter(|server| !pins.contains_key(server));
+        let mut pinned: BTreeSet<ServerKind> = pins.keys().copied().collect();
+        pinned.extend(file.followed.servers_of(name));
+        let missing = needed.filter(|server| !pinned.contains(server));
         let mut missing: Vec<String> = missing.map(|server| server.to_string()).collect();
-        if brokers.is_empty() && pins.keys().all(|server| *server == ServerKind::Postgres) {
+        if brokers.is_empty() && pinned.iter().all(|server| *server == ServerKind::Postgres) {
             missing.push("any broker".to_owned());
         }
         for server in missing {

@@ -12,7 +12,9 @@ use super::documents::{self, MAX_PADDING};
 use super::option_values::respell_options;
 use super::service_file;
 use crate::names::user_file::{self, FileKind, ReadProblem};
+use crate::suite::definition::followed_pins;
 use crate::suite::definition::model::SuiteFile;
+use crate::suite::definition::pins::PinsFile;
 use crate::suite::loading::expand::{
     self, ExpandedSuite, FileLocation, IncludeCache, MappedText, RawDocument,
 };
@@ -212,7 +214,7 @@ fn add_by_kind(source: SourceFile, loaded: &mut LoadedFiles) -> Result<(), Vec<P
     let kinds = [KINDS, &[service_file::KIND]].concat();
     match source.scalar(&path) {
         Some("suite") => loaded.suites.push(deserialize(source)?),
-        Some("pins") => loaded.pins.push(deserialize(source)?),
+        Some("pins") => loaded.pins.push(deserialize_pins(source)?),
         Some("profile") => loaded.profiles.push(deserialize(source)?),
         Some("deviations") => loaded.deviations.push(deserialize(source)?),
         Some("worker") => loaded.manifests.push(deserialize(source)?),
@@ -265,6 +267,15 @@ fn deserialize_suite(pending: PendingSuite) -> Result<ParsedFile<SuiteFile>, Vec
         scenario.value.combination = Some(combination);
     }
     Ok(suite)
+}
+
+fn deserialize_pins(source: SourceFile) -> Result<ParsedFile<PinsFile>, Vec<Problem>> {
+    let Some((versions, references)) = source.split_off_mappings(&followed_pins::SECTIONS) else {
+        return deserialize(source);
+    };
+    let mut file: PinsFile = parse::deserialize_source(&versions)?;
+    file.followed = parse::deserialize_source(&references)?;
+    Ok(ParsedFile { source, file })
 }
 
 fn deserialize<T: DeserializeOwned>(source: SourceFile) -> Result<ParsedFile<T>, Vec<Problem>> {

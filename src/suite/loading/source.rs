@@ -5,6 +5,7 @@ mod enclosing;
 mod normalize;
 mod render;
 mod spelling;
+mod split;
 mod untyped;
 
 use std::cmp::Ordering;

@@ -231,9 +231,40 @@ inline_schemas! {
     });
     /// The JSON Schema of a server pin.
     ServerPin: json_schema!({
-        "title": "version, such as `4.3.1`, `4.3` or `17-alpine`, or image reference",
-        "type": ["string", "number"],
+        "title": "version, such as `4.3.1`, `4.3` or `17-alpine`, or image reference, or \
+                  `{file, service}` to follow a Compose service",
+        "type": ["string", "number", "object"],
         "pattern": "^([^ ]+:)?[0-9]+(\\.[0-9]+){0,3}(-[A-Za-z0-9.]+)?([=@][^ ]+)?$",
+        "properties": {
+            "file": {
+                "description": "The Compose file whose image decides the server's version, \
+                                relative to the pins file.",
+                "type": "string",
+            },
+            "service": {
+                "description": "The Compose service that runs the server. It can be omitted if \
+                                all that run it have one version.",
+                "type": "string",
+            },
+        },
+        "required": ["file"],
+        "additionalProperties": false,
+    });
+    /// The JSON Schema of a client pin.
+    ClientVersionPin: json_schema!({
+        "title": "version, such as `4.3.1`, or `{file}` to follow a dependency file",
+        "type": ["string", "number", "object"],
+        "pattern": "^[0-9]+(\\.[0-9]+){0,3}(-[A-Za-z0-9.]+)?$",
+        "properties": {
+            "file": {
+                "description": "The dependency file that decides the library's version, such as \
+                                `requirements.txt`, `go.mod` or `pom.xml`, relative to the pins \
+                                file.",
+                "type": "string",
+            },
+        },
+        "required": ["file"],
+        "additionalProperties": false,
     });
 }
 

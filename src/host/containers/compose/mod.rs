@@ -25,6 +25,7 @@ mod proxied;
 pub(crate) mod purpose;
 pub(crate) mod relays;
 pub(crate) mod sandbox;
+pub(crate) mod server_version;
 mod shell;
 mod sources;
 pub(crate) mod stack;

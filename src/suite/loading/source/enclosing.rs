@@ -121,7 +121,7 @@ impl Node {
         entries.iter().map(|(key, _)| key)
     }
 
-    fn is_map(&self) -> bool {
+    pub(super) fn is_map(&self) -> bool {
         matches!(self.shape, Shape::Map(_))
     }
 

@@ -239,6 +239,11 @@ pub(super) fn validate_ranges_are_pinned(loaded: &LoadedFiles, problems: &mut Ve
         }
         let Some(PinSubject::Server(server)) = affected.subject() else { continue };
         let Ok(range) = affected.versions.parse::<VersionRange>() else { continue };
+        // A version that follows a file changes without an edit of the pins.
+        let mut followed = loaded.pins.iter().flat_map(|yaml| yaml.file.followed.sets.values());
+        if followed.any(|set| set.contains_key(&server)) {
+            continue;
+        }
         let user_files = loaded.pins.iter().filter(|yaml| !yaml.source.is_built_in);
         let sets = user_files.flat_map(|yaml| yaml.file.sets.values());
         let mut pins: Vec<&str> =

@@ -1,6 +1,8 @@
 //! Validates the client library names in suites, deviations and pins against the worker manifests.
 //! Settings under a misspelt name would otherwise be ignored silently.
 
+use std::collections::BTreeSet;
+
 use super::deviations::version_ranges;
 use crate::suite::LoadedFiles;
 use crate::suite::definition::pins::ClientUpgradePath;
@@ -58,7 +60,9 @@ fn references_in_pins(loaded: &LoadedFiles) -> Vec<(Location<'_>, &str)> {
     for pins in &loaded.pins {
         for (set_name, versions) in &pins.file.clients {
             let set = Location::root(&pins.source).key("clients").key(set_name);
-            references.extend(versions.keys().map(|name| (set.name(name), name.as_str())));
+            let followed = pins.file.followed.libraries_of(set_name);
+            let names: BTreeSet<&String> = versions.keys().chain(followed).collect();
+            references.extend(names.into_iter().map(|name| (set.name(name), name.as_str())));
         }
     }
     for (location, path) in client_paths(loaded) {
