@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use super::selection::{PlanArguments, SelectionArguments};
 use super::{exit, output};
 use crate::commands::error::Error;
-use crate::commands::planning::RunnablePlan;
+use crate::commands::planning::{RunnablePlan, worker_dirs};
 use crate::commands::runner::{interrupt, pins_lock};
 use crate::host::containers::engine::DockerEngine;
 use crate::host::containers::image::{self, ImageChoice, ResolvedImage};
@@ -29,7 +29,7 @@ pub(crate) struct ImageAction {
     #[arg(long)]
     boot: bool,
     /// Write the hashes of image contents and worker lock files to `pins.lock`, next to
-    /// `pins.yaml`, for use with `run --locked`.
+    /// `pins.yaml`, for use with `run --locked` and `try --locked`.
     #[arg(long, conflicts_with = "boot")]
     lock: bool,
 }
@@ -106,7 +106,14 @@ async fn update_lock_file(
 ) -> Result<String, Box<dyn std::error::Error + Send + Sync>> {
     let run_lock = RunLock::acquire(Keep::Nothing)?;
     let engine = DockerEngine::connect().await?;
-    let (hashes, _) = pins_lock::inspect(&engine, runnable, choice, &run_lock.labels()).await?;
+    let mut workers = pins_lock::locked_workers(runnable);
+    // `try` publishes with the default worker, whatever clients the pins select.
+    let producer_dir = worker_dirs::default_dir();
+    let all = runnable.manifests.iter();
+    workers.extend(all.filter(|(manifest, dir)| manifest.is_usual && *dir == producer_dir));
+    let labels = run_lock.labels();
+    let (hashes, _) =
+        pins_lock::inspect(&engine, &runnable.plan, &workers, choice, &labels).await?;
     let lines: String =
         hashes.servers.iter().map(|(pin, hash)| format!("{pin}: sha256 {hash}\n")).collect();
     hashes.merge_into(path)?;

@@ -1,5 +1,5 @@
 //! `pins.lock`: the hashes of the server images and worker lock files behind the pinned versions.
-//! Only `ackproof images --lock` writes it, and `run --locked` compares with it.
+//! Only `ackproof images --lock` writes it, and `--locked` compares with it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -21,6 +21,7 @@ use crate::run::worker::build::lock_files_hash;
 use crate::run::worker::releases::WorkerBuildError;
 use crate::run::worker::resolve::resolve_client_version;
 use crate::servers::pool::{NO_ADDRESSES, server_spec};
+use crate::suite::definition::manifest::WorkerManifest;
 use crate::suite::loading::parse::{DocumentError, parse_document};
 
 /// The format version. Any other is rejected.
@@ -32,10 +33,18 @@ const BUILT_IN: &str = "suites/pins.lock";
 pub(crate) fn relock_hint(path: &Path) -> String {
     let command = match path.parent().filter(|dir| !dir.as_os_str().is_empty()) {
         _ if is_built_in(path) => String::from("`ackproof export pins && ackproof images --lock`"),
+        // As a path, a repository's root would be searched for suites.
+        Some(dir) if is_above_working_dir(dir) => {
+            format!("`ackproof images --lock` in {}", dir.display())
+        }
         Some(dir) => format!("`ackproof images --lock {}`", dir.display()),
         None => String::from("`ackproof images --lock` with the same paths"),
     };
     format!("run {command} to lock the current versions")
+}
+
+fn is_above_working_dir(dir: &Path) -> bool {
+    std::env::current_dir().is_ok_and(|working| working != dir && working.starts_with(dir))
 }
 
 /// Whether the file is the cache's copy, where any change would be reverted.
@@ -57,7 +66,7 @@ pub struct Lock {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WorkerLock {
-    /// By library: the version in the manifest.
+    /// By library: the version in the manifest, which a pin that follows a file does not change.
     pub clients: BTreeMap<String, String>,
     /// The SHA-256 of the worker's dependency lock files, which hold the hashes of its artifacts.
     pub lock_files: String,
@@ -160,18 +169,34 @@ pub(crate) fn path_for(paths: &[PathBuf]) -> PathBuf {
     dir.unwrap_or(Path::new(".")).join(FILE_NAME)
 }
 
-/// Hashes the images and workers that a plan would use on this machine. Also returns the image
-/// behind each entry of `Lock::servers`.
+/// The workers that the lock covers for a plan. A client that follows a dependency file is locked
+/// by that file, so the worker with its default version stands in for it.
+pub(crate) fn locked_workers(runnable: &RunnablePlan) -> Vec<&(WorkerManifest, PathBuf)> {
+    let mut workers = runnable.needed_manifests();
+    for worker in &mut workers {
+        let (manifest, dir) = *worker;
+        if !manifest.is_usual && manifest.clients.values().any(|client| client.follows_file) {
+            let mut all = runnable.manifests.iter();
+            let default = all.find(|(other, other_dir)| other.is_usual && other_dir == dir);
+            *worker = default.unwrap_or(*worker);
+        }
+    }
+    workers
+}
+
+/// Hashes the images that a plan would use on this machine, and these workers. Also returns the
+/// image behind each entry of `Lock::servers`.
 pub(crate) async fn inspect(
     engine: &DockerEngine,
-    runnable: &RunnablePlan,
+    plan: &Plan,
+    workers: &[&(WorkerManifest, PathBuf)],
     choice: ImageChoice,
     labels: &BTreeMap<String, String>,
 ) -> Result<(Lock, BTreeMap<String, ResolvedImage>), EnvError> {
     let mut lock = Lock { version: VERSION, ..Lock::default() };
     let mut images = BTreeMap::new();
     let recipes = image::recipes_folder();
-    for key in distinct_servers(&runnable.plan) {
+    for key in distinct_servers(plan) {
         let spec = server_spec(&key, NO_ADDRESSES)?;
         let image = image::resolve(engine, &spec, choice, recipes.as_deref()).await?;
         let hash = hash_server_files(engine, &image, &spec, labels).await?;
@@ -179,7 +204,7 @@ pub(crate) async fn inspect(
         lock.servers.insert(pin.clone(), hash);
         images.insert(pin, image);
     }
-    for (manifest, dir) in runnable.needed_manifests() {
+    for (manifest, dir) in workers.iter().copied() {
         let context = format!("lock files of worker {}", manifest.name);
         let (resolved, source) =
             resolve_client_version(manifest, dir).await.map_err(WorkerBuildError::into_error)?;
@@ -211,7 +236,8 @@ pub(crate) async fn verify(
     path: &Path,
 ) -> Result<(), LockError> {
     let locked = Lock::read(path)?;
-    let (actual, images) = inspect(engine, runnable, choice, labels).await?;
+    let workers = locked_workers(runnable);
+    let (actual, images) = inspect(engine, &runnable.plan, &workers, choice, labels).await?;
     let mut differences = locked.differences(&actual);
     if differences.is_empty() {
         return Ok(());
@@ -249,6 +275,8 @@ mod tests {
     use std::fs;
 
     use super::*;
+    use crate::commands::planning::selection::Selection;
+    use crate::plan::Request;
 
     fn lock(kafka: &str, rdkafka: &str, files: &str) -> Lock {
         let clients = BTreeMap::from([(String::from("rdkafka"), rdkafka.to_owned())]);
@@ -266,6 +294,28 @@ mod tests {
         let pins = dir.path().join("production.yaml");
         fs::write(&pins, "").unwrap();
         assert_eq!(path_for(&[pins]), dir.path().join(FILE_NAME));
+    }
+
+    #[test]
+    fn a_client_that_follows_a_file_is_locked_as_its_default_worker() {
+        let locked_names = |pin: &str| {
+            let dir = tempfile::tempdir().unwrap();
+            let pins = dir.path().join("pins.yaml");
+            let text = format!("kind: pins\nclients:\n  current: {{confluent-kafka: {pin}}}\n");
+            fs::write(&pins, text).unwrap();
+            fs::write(dir.path().join("requirements.txt"), "confluent-kafka==2.12.1\n").unwrap();
+            let selection = Selection {
+                paths: vec![pins],
+                workers: Some(PathBuf::from("fixtures/workers/python")),
+                cluster: None,
+                request: Request { without: vec![String::from("pulsar")], ..Request::default() },
+            };
+            let (runnable, _) = selection.load_and_plan().unwrap();
+            assert!(runnable.plan.cells.iter().all(|cell| cell.client.version == "2.12.1"));
+            Vec::from_iter(locked_workers(&runnable).iter().map(|(worker, _)| worker.name.clone()))
+        };
+        assert_eq!(locked_names("{file: requirements.txt}"), ["python"]);
+        assert_eq!(locked_names("2.12.1"), ["python-confluent-kafka-2.12.1"]);
     }
 
     #[test]
