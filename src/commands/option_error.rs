@@ -1,12 +1,13 @@
 //! The reasons why the options of `try` and `chaos` are refused, and their wording.
 
 use super::try_command::cli::{BROKER_QUESTION, HttpOptionError, NO_UPGRADE};
-use crate::commands::error::Error;
+use crate::commands::error::{Error, render_problems};
 use crate::commands::messages::error::MessageError;
 use crate::commands::planning::cluster::ClusterRefusal;
 use crate::commands::try_command::UpgradeError;
 use crate::host::containers::compose::error::ComposeError;
 use crate::names::BrokerKind;
+use crate::suite::Problem;
 use crate::suite::definition::request::RequestError;
 
 #[derive(Debug, thiserror::Error)]
@@ -19,6 +20,13 @@ pub(crate) enum OptionError {
     Http(#[from] HttpOptionError),
     #[error(transparent)]
     Message(#[from] MessageError),
+    #[error("{}", render_problems(.0))]
+    Pins(Vec<Problem>),
+    #[error(
+        "--locked needs a pins.yaml in or above this directory: run `ackproof init --pins && \
+         ackproof images --lock`"
+    )]
+    LockedWithoutPins,
     /// A problem that a suite with the same program would have too.
     #[error("{0}")]
     Program(String),

@@ -118,8 +118,8 @@ impl ChaosTest {
 
     /// Saves the suite and plans it. Also returns the command that runs the saved suite.
     fn save_and_plan(&self) -> Result<(RunnablePlan, Vec<String>), Error> {
-        let Workspace { dir, workers, .. } = &self.workspace;
-        let files = generated::write(dir, "chaos", &self.suite.seeded()).map_err(Error::usage)?;
+        let workers = &self.workspace.workers;
+        let files = self.workspace.save("chaos", &self.suite.seeded()).map_err(Error::usage)?;
         if let Some(service) = self.suite.service() {
             service.save_samples()?;
         }

@@ -1,6 +1,7 @@
 //! The suites that `try` and `chaos` generate. This file saves them without losing a user's edits.
 
 mod cluster;
+pub(crate) mod repository_pins;
 pub(crate) mod scenario;
 pub(crate) mod traffic;
 pub(super) mod yaml;
@@ -8,6 +9,7 @@ pub(super) mod yaml;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use self::repository_pins::RepositoryPins;
 use super::error::Error;
 use super::own_folders::{self, SAMPLES_PREFIX, SUITE_HEADER};
 use super::planning::cluster::ExistingCluster;
@@ -41,11 +43,18 @@ pub(crate) fn default_pins() -> &'static str {
     embedded::text("suites/pins.yaml")
 }
 
+/// The first line of the default pins names a schema that is not beside a copy.
+fn default_pins_copy() -> &'static str {
+    default_pins().split_once('\n').map_or(default_pins(), |(_, rest)| rest)
+}
+
 /// Where a generated suite is saved, and how it runs.
 #[derive(Debug, Clone)]
 pub(crate) struct Workspace {
     pub(crate) dir: PathBuf,
     pub(crate) workers: PathBuf,
+    /// The servers of the nearest pins file, which `pins` override.
+    pub(crate) repository_pins: Option<RepositoryPins>,
     /// The values of `--pin`.
     pub(crate) pins: Vec<String>,
     /// The files of `--server-config`.
@@ -78,11 +87,33 @@ impl Workspace {
 
     /// The content of [`Self::pins_file`], which may not be saved yet.
     pub(crate) fn pins_text(&self) -> Result<String, Vec<Problem>> {
+        if let Some(pins) = &self.repository_pins {
+            return Ok(pins.text.clone());
+        }
         let file = self.pins_file();
-        if !file.exists() {
+        if !file.exists() || is_generated(&file) {
             return Ok(default_pins().to_owned());
         }
         read_text(&file, &file.display().to_string()).map_err(|problem| vec![problem])
+    }
+
+    /// Writes `SUBCOMMAND.yaml` and its pins. Returns both paths.
+    pub(crate) fn save(&self, subcommand: &str, suite: &str) -> Result<[PathBuf; 2], WriteError> {
+        let file = self.pins_file();
+        let error = |cause| WriteError::Io { file: file.clone(), cause };
+        let Some(pins) = &self.repository_pins else {
+            // The repository may have had pins in an earlier run.
+            if !is_foreign(&self.dir, subcommand) {
+                remove_file(&file).map_err(error)?;
+            }
+            return write(&self.dir, subcommand, suite);
+        };
+        let files = write(&self.dir, subcommand, suite)?;
+        if fs::read_to_string(&file).is_ok_and(|text| text == default_pins_copy()) {
+            fs::remove_file(&file).map_err(error)?;
+        }
+        write_file(&file, subcommand, &pins.text)?;
+        Ok(files)
     }
 
     /// The command that runs these saved files.
@@ -105,9 +136,13 @@ fn is_unedited(file: &[u8]) -> bool {
     text.split_once('\n').is_some_and(|(header, body)| header.ends_with(&checksum(body)))
 }
 
+fn is_generated(file: &Path) -> bool {
+    fs::read(file).is_ok_and(|bytes| is_unedited(&bytes))
+}
+
 /// Removes a generated suite. Leaves an edited one, and any other file.
 pub(crate) fn remove_file(file: &Path) -> io::Result<()> {
-    if fs::read(file).is_ok_and(|bytes| is_unedited(&bytes)) {
+    if is_generated(file) {
         fs::remove_file(file)?;
     }
     Ok(())
@@ -177,9 +212,7 @@ pub(crate) fn write(dir: &Path, subcommand: &str, suite: &str) -> Result<[PathBu
     write_file(&file, subcommand, suite)?;
     let pins = dir.join("pins.yaml");
     if !pins.exists() {
-        // The first line names a schema that is not beside the new file.
-        let text = default_pins();
-        fs::write(&pins, text.split_once('\n').map_or(text, |(_, rest)| rest))
+        fs::write(&pins, default_pins_copy())
             .map_err(|cause| WriteError::Io { file: pins.clone(), cause })?;
     }
     Ok([file, pins])

@@ -81,6 +81,8 @@ pub(crate) struct Runner<'a> {
     pub(crate) time_limit: Option<Duration>,
     pub(crate) guide: Option<&'a dyn Guide>,
     pub(crate) shortcuts: Shortcuts<'a>,
+    /// The servers and workers of all stages, for `--locked`, if the first stage lacks some.
+    pub(crate) whole_plan: Option<&'a RunnablePlan>,
     pub(crate) service_facts: Option<Box<dyn FnOnce() -> ServiceFacts + Send + Sync>>,
 }
 
@@ -107,6 +109,7 @@ impl<'a> Runner<'a> {
             time_limit: None,
             guide: None,
             shortcuts: Shortcuts::default(),
+            whole_plan: None,
             service_facts: None,
         }
     }
@@ -161,7 +164,8 @@ impl<'a> Runner<'a> {
         let engine = connect_and_clean_up(&notices, &mut cancel).await;
         if let Some(path) = &options.lock {
             let engine = engine.as_ref().map_err(EnvError::clone)?;
-            pins_lock::verify(engine, runnable, options.images, &run_lock.labels(), path).await?;
+            let locked = self.whole_plan.unwrap_or(runnable);
+            pins_lock::verify(engine, locked, options.images, &run_lock.labels(), path).await?;
         }
         let boot = boot_setup(options, settings, &run_lock, engine.clone(), cancel.clone());
         if let Some(warning) = crate::servers::pool::external::check_access(plan, &boot).await? {

@@ -119,6 +119,7 @@ impl TryArguments {
         Workspace {
             dir: self.dir.clone(),
             workers: self.workers.clone(),
+            repository_pins: None,
             pins: service_options.pins.clone(),
             server_configs: service_options.server_configs(),
             cluster: None,
@@ -146,7 +147,8 @@ impl TryArguments {
             },
             workspace: self
                 .workspace(service_options)
-                .with_cluster(service_options.cluster.as_deref(), broker)?,
+                .with_cluster(service_options.cluster.as_deref(), broker)?
+                .with_repository_pins()?,
         })
     }
 }
@@ -163,6 +165,10 @@ pub(crate) async fn run(
     let mut test = arguments.to_test(service_options)?;
     test.selection.is_last_failed = looping.last_failed;
     test.selection.shard = looping.shard;
+    if looping.locked {
+        let pins = test.workspace.repository_pins.as_ref();
+        test.workspace.options.lock = Some(pins.ok_or(OptionError::LockedWithoutPins)?.lock_file());
+    }
     test.service.old_version = against::old_version(looping, &test)?;
     looping.servers.apply_to(&mut test)?;
     test.check_server_configs()?;

@@ -78,6 +78,7 @@ impl ServiceTest {
         let last_failed = self.recall_failures()?;
         self.replace_fail_fast_with_rounds();
         let draft = self.plan_draft()?;
+        let whole_plan = self.workspace.options.lock.is_some().then(|| draft.clone());
         let mut exploration = Exploration::new(self.clone(), &draft.plan);
         let (fault_free, forecast) = self.first_stage(draft, &last_failed)?;
         let first_part = self.first_part(&last_failed);
@@ -92,7 +93,8 @@ impl ServiceTest {
         let shared = Arc::clone(&exploration);
         let explored = Arc::clone(&exploration);
         let runner = Runner::new(&fault_free, &self.workspace.options, self.run_command());
-        let run = Runner { guide: Some(&*exploration), shortcuts, ..runner }
+        let whole_plan = whole_plan.as_ref();
+        let run = Runner { guide: Some(&*exploration), shortcuts, whole_plan, ..runner }
             .with_service_facts(move || explored.lock().facts())
             .with_stages("cannot plan the scenarios", move |finished| {
                 shared.lock().plan_stage(finished)
@@ -290,7 +292,7 @@ impl ServiceTest {
         let mut saved = scenarios.to_vec();
         saved.retain(|scenario| !needs_both_versions(&scenario.id));
         let suite = yaml::suite_with_merges("try", &saved);
-        let mut files = Vec::from(generated::write(dir, "try", &suite).map_err(PlanError::setup)?);
+        let mut files = Vec::from(self.workspace.save("try", &suite).map_err(PlanError::setup)?);
         let paths = dir.join(PATHS_FILE);
         if let Some(upgrade) = &self.service.upgrade {
             generated::write_file(&paths, "try", &upgrade.paths_file())
@@ -309,7 +311,8 @@ impl ServiceTest {
 
     /// The command that runs the saved suite. Repeating `try` would generate a new one.
     pub(crate) fn run_command(&self) -> Vec<String> {
-        let Workspace { dir, workers, pins, server_configs, cluster, options } = &self.workspace;
+        let Workspace { dir, workers, pins, server_configs, cluster, options, .. } =
+            &self.workspace;
         RunCommand::new(std::slice::from_ref(dir), Some(workers.as_path()))
             .images(options.images)
             .servers(pins, server_configs)

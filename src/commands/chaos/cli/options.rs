@@ -171,7 +171,7 @@ impl ChaosArguments {
         }
         Ok(ChaosTest {
             suite,
-            workspace: shared.workspace(service_options),
+            workspace: shared.workspace(service_options).with_repository_pins()?,
             shard: self.shard.clone(),
             shrink_for: Duration::from_millis(self.shrink_for),
             replays: self.replays,

@@ -152,7 +152,8 @@ impl<'a> Search<'a> {
 
     fn prepare_directory(&self, first_seeds: &[u64]) -> Result<(), WriteError> {
         let dir = &self.target.workspace.dir;
-        generated::write(dir, "chaos", &case::suite(&generate::cases(&self.space, first_seeds)))?;
+        let suite = case::suite(&generate::cases(&self.space, first_seeds));
+        self.target.workspace.save("chaos", &suite)?;
         if let Some(upgrade) = &self.target.subject.upgrade {
             generated::write_file(&dir.join(UPGRADE_FILE), "chaos", upgrade)?;
         }

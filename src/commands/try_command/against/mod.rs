@@ -13,6 +13,7 @@ use super::error::PlanError;
 use super::scenarios::upgrade::direction_of;
 use super::{Behaviour, ServiceTest};
 use crate::commands::generated::Workspace;
+use crate::commands::generated::repository_pins::RepositoryPins;
 use crate::commands::generated::scenario::{PRODUCER, Scenario};
 use crate::commands::planning::{RunnablePlan, pin};
 use crate::commands::runner::options::OnFailure;
@@ -28,6 +29,8 @@ use crate::suite::definition::program::ServiceSpec;
 pub(crate) struct OldVersion {
     /// The values of `--against`.
     pub values: Vec<String>,
+    /// The pins file of its checkout. Without one, it has that of the new version.
+    pub repository_pins: Option<RepositoryPins>,
     pub pins: Vec<String>,
     pub server_configs: Vec<String>,
     pub checkout: Option<Checkout>,
@@ -119,6 +122,9 @@ impl ServiceTest {
             server_configs: old.server_configs.clone(),
             ..self.workspace.clone()
         };
+        if old.repository_pins.is_some() {
+            workspace.repository_pins.clone_from(&old.repository_pins);
+        }
         let broker = self.service.broker;
         let is_of_broker = |pin: &String| pin::is_of_broker(pin, broker);
         if let Some(path) = &old.cluster {

@@ -55,6 +55,11 @@ pub(super) fn old_version(
         old.pins.retain(|other| other.split('=').next() != Some(server));
         old.pins.push(pin.clone());
     }
+    if let Some(checkout) = &old.checkout {
+        let pins = new.workspace.nearest_pins(&checkout.directory, old.pins.clone());
+        old.repository_pins =
+            pins.map_err(|error| Error::Usage(format!("the old version: {error}")))?;
+    }
     old.server_configs = server_config::for_old_version(&old.server_configs);
     Ok(Some(old))
 }

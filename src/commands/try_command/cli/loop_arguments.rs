@@ -1,5 +1,5 @@
 //! The options of `try` that repeat, divide or compare a run. They describe one invocation and not
-//! the service, so a service file can have only `accept` and those of the servers.
+//! the service, so a service file can have only `accept`, `locked` and those of the servers.
 
 use clap::Args;
 
@@ -26,6 +26,10 @@ pub(crate) struct LoopArguments {
     /// With --against, accept that these tables, columns or JSON fields have changed.
     #[arg(long, value_name = "TABLE[.COLUMN]", value_delimiter = ',')]
     pub(super) accept: Vec<String>,
+    /// Fail unless the server images and the producer match the `pins.lock` beside the nearest
+    /// pins.yaml.
+    #[arg(long)]
+    pub(super) locked: bool,
     #[command(flatten)]
     pub(super) servers: ServerOptions,
 }

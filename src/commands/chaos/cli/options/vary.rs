@@ -60,7 +60,7 @@ impl ChaosArguments {
         if vary.search_for.is_some() && self.seeds.len() > 1 {
             return Err(OptionError::SeveralFirstSeeds);
         }
-        let workspace = shared.workspace(service);
+        let workspace = shared.workspace(service).with_repository_pins()?;
         let mut pins = vary.against.iter().chain(&workspace.pins);
         let inferred_broker = pins.find_map(|pin| broker_of_pin(pin, manifests));
         let broker = match (inferred_broker, &vary.against) {
