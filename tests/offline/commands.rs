@@ -11,6 +11,7 @@ mod cluster;
 mod coverage;
 mod diff;
 mod fail_fast;
+mod followed_pins;
 mod help;
 mod ignored_options;
 mod installed;

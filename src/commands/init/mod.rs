@@ -1,7 +1,8 @@
 //! `ackproof init`: writes a starter suite, pins and a profile into a new or empty directory, or
-//! drafts a service file.
+//! drafts a service file and the pins of a repository.
 
 mod draft;
+mod pins;
 mod question;
 
 use std::fmt::Write as _;
@@ -11,6 +12,7 @@ use std::{fs, io};
 
 use clap::Args;
 
+use super::planning::defaults::SUITES;
 use super::schema;
 use super::service_file::FILE_NAMES;
 use crate::checks::format_count;
@@ -21,10 +23,10 @@ use crate::host::containers::compose::kind::ServiceKind;
 use crate::host::containers::compose::project::{Project, Service};
 use crate::host::env::checkout::embedded;
 use crate::names::BrokerKind;
-use crate::suite::Problem;
 use crate::suite::loading::problem::ProblemDetails;
 use crate::suite::reference::schema::FileKind;
 use crate::suite::validation::rule::Rule;
+use crate::suite::{self, Problem};
 use crate::verdict::command::shell_quote;
 
 const SUITE: &str = include_str!("../../../fixtures/embedded/init/killed-before-ack.yaml");
@@ -49,6 +51,9 @@ pub(crate) struct DraftArguments {
     /// --compose, that file supplies the servers.
     #[arg(long, conflicts_with_all = ["dir", "broker", "partitions", "service"])]
     host_command: bool,
+    /// Draft only ./pins.yaml, whose versions follow the Compose file and the dependency files.
+    #[arg(long, conflicts_with_all = ["dir", "broker", "partitions", "service", "host_command"])]
+    pins: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,6 +69,9 @@ pub(crate) fn run(
     options: InitOptions,
     draft: &DraftArguments,
 ) -> Result<String, Error> {
+    if draft.pins {
+        return write_pins(draft);
+    }
     if draft.compose.is_some() || draft.host_command {
         return write_service_file(draft);
     }
@@ -90,22 +98,43 @@ fn compose_hint() -> String {
     }
 }
 
+/// The files and the project of `--compose`. Both are empty without that option.
+fn read_project(option: Option<&[String]>) -> Result<(Vec<String>, Project), Error> {
+    let files = match (option, default_compose_file()) {
+        (None, _) => return Ok(Default::default()),
+        (Some([]), Some(name)) => with_override(&[name.to_owned()]),
+        (Some([]), None) => return Err(Error::Usage(missing_compose_file())),
+        (Some(named_files), _) => with_override(named_files),
+    };
+    let project = Project::read(&files).map_err(Error::usage)?;
+    Ok((files, project))
+}
+
+fn write_pins(arguments: &DraftArguments) -> Result<String, Error> {
+    if let Some(name) = pins::FILE_NAMES.iter().find(|name| Path::new(name).exists()) {
+        let fix = "move it away, as `init` never overwrites files";
+        return Err(Error::Usage(format!("{name} already exists: {fix}")));
+    }
+    let default_file = default_compose_file().map(|name| vec![name.to_owned()]);
+    let option = arguments.compose.clone().or(default_file);
+    let (compose_files, project) = read_project(option.as_deref())?;
+    let path = Path::new(pins::FILE_NAMES[0]);
+    let text = pins::draft(&project, &compose_files, None).text;
+    create_file(path, &text).map_err(|error| Error::usage(write_problem(path, &error)))?;
+    let mut summary = format!("wrote {}\n\n", path.display());
+    if Path::new(SUITES).exists() {
+        let _ = writeln!(summary, "Pins in ./{SUITES}, if any, take its place in `ackproof run`.");
+    }
+    Ok(summary + "Check it, then lock the servers:\n  ackproof images --lock\n")
+}
+
 /// Writes the draft and the scripts of its probes, and returns a summary.
 fn write_service_file(arguments: &DraftArguments) -> Result<String, Error> {
     if let Some(name) = existing_service_file() {
         let fix = "move it away, as `init` never overwrites files";
         return Err(Error::Usage(format!("{name} already exists: {fix}")));
     }
-    let compose_files = match (arguments.compose.as_deref(), default_compose_file()) {
-        (None, _) => Vec::new(),
-        (Some([]), Some(name)) => with_override(&[name.to_owned()]),
-        (Some([]), None) => return Err(Error::Usage(missing_compose_file())),
-        (Some(named_files), _) => with_override(named_files),
-    };
-    let project = match compose_files.as_slice() {
-        [] => Project::default(),
-        files => Project::read(files).map_err(Error::usage)?,
-    };
+    let (compose_files, project) = read_project(arguments.compose.as_deref())?;
     let drafter = Drafter::new(&project, Path::new("."));
     let service = match &arguments.service {
         Some(name) => Some(named_service(&project, name)?),
@@ -114,7 +143,12 @@ fn write_service_file(arguments: &DraftArguments) -> Result<String, Error> {
     };
     let drafted = drafter.draft(&compose_files, service);
     let mut summary = String::new();
+    // A new file would hide the pins of a parent directory.
+    let has_pins = suite::nearest_pins(Path::new(".")).is_some();
+    let pins = (!has_pins).then(|| pins::draft(&project, &compose_files, service));
     let mut new_files: Vec<(&str, &str)> = drafted.scripts.clone();
+    let found = pins.iter().filter(|pins| pins.has_findings);
+    new_files.extend(found.map(|pins| (pins::FILE_NAMES[0], pins.text.as_str())));
     // The user may have adapted the script of an earlier draft.
     new_files.retain(|(name, _)| !Path::new(name).exists());
     new_files.push((FILE_NAMES[0], drafted.text.as_str()));
