@@ -20,8 +20,8 @@ use super::service_file::{self, FileArguments};
 use super::try_command::watch;
 use super::validate::{self, protocol_check};
 use super::{
-    bisect, chaos, clean, compare, completions, diff, doctor, exit, explain, export, images, init,
-    judge, list, man, output, plan, report, rerun, run, schema, sweep, try_command, verify,
+    audit, bisect, chaos, clean, compare, completions, diff, doctor, exit, explain, export, images,
+    init, judge, list, man, output, plan, report, rerun, run, schema, sweep, try_command, verify,
 };
 use crate::commands::error::Error;
 use crate::commands::planning::worker_dirs;
@@ -116,6 +116,14 @@ enum Command {
         <NAME> [PATHS]..."
     )]
     Bisect(Box<bisect::cli::BisectArguments>),
+    /// List the known defects of your broker and client versions, or those that an update adds.
+    ///
+    /// Reads dependency files, pins and Compose files, and starts no server. Accept a defect in
+    /// deviations.yaml.
+    ///
+    /// Exit codes: 0 no known loss that you have not accepted; 1 such a loss; 2 invalid input; 3 a
+    /// version is not locked or cannot be read, or none was found.
+    Audit(audit::Arguments),
     /// Recompute a run's verdicts from its recorded evidence and rewrite its reports.
     Judge {
         /// Read the run from this output directory.
@@ -396,6 +404,7 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
         Command::Sweep(arguments) => arguments.run().await?,
         Command::Bisect(arguments) => bisect::cli::run(*arguments).await?,
         Command::Chaos { options, .. } => chaos::cli::run(&options).await?,
+        Command::Audit(arguments) => audit::audit(&arguments)?,
         Command::Judge { dir } => judge::judge(&dir)?,
         Command::Verify { report, expect } => verify::verify(&report, expect.as_ref())?,
         Command::List(arguments) => list::run(&arguments)?,

@@ -3,6 +3,7 @@
 //! `planning` builds the plan and `runner` runs it. Only `main` ends the process.
 
 pub(crate) mod arguments;
+mod audit;
 mod bisect;
 mod chaos;
 pub(crate) mod clean;

@@ -11,6 +11,7 @@ use crate::verdict::RunReport;
 use crate::verdict::series::TimeSeries;
 
 mod acceptance;
+pub(crate) mod audit;
 mod broker_errors;
 pub(crate) mod cell_progress;
 pub(crate) mod checksum;

@@ -25,6 +25,7 @@ pub(super) const TASKS: &[Task] = &[
         heading: "Verify an upgrade",
         is_main: true,
         commands: &[
+            ("audit", "List the known defects of your versions"),
             ("run", "Run suites on real servers and write reports"),
             ("diff", "Report regressions between two runs"),
             ("bisect", "Find the first release that fails a scenario"),

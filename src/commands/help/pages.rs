@@ -228,6 +228,17 @@ pub(super) const PAGES: &[Page] = &[
         examples: &["validate suites", "validate --worker workers/example --producer rust"],
     },
     Page {
+        command: "audit",
+        groups: &[("Versions", "pin set clients against"), ("Output", "format out")],
+        common: &[
+            ("--pin NAME=VERSION", "Audit this version of a server or client"),
+            ("--against OLD", "Compare with another checkout or version"),
+            ("--format FORMAT", "Print text, markdown, json or junit"),
+            ("--out DIR", "Also write the reports to this directory"),
+        ],
+        examples: &["audit --against ../main", "audit --pin confluent-kafka=2.16.2"],
+    },
+    Page {
         command: "diff",
         groups: &[("Comparison", "budget accept"), ("Output", "format")],
         common: &[

@@ -10,6 +10,7 @@ mod settings;
 mod tests;
 mod todos;
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -182,6 +183,19 @@ pub(crate) fn validate(parser: &Command, path: &Path) -> Vec<Problem> {
     }
     problems.dedup();
     problems
+}
+
+/// The values that a service file gives the options of `try`, by their long names.
+pub(crate) fn options_of_try(
+    parser: &Command,
+    path: &Path,
+) -> Result<BTreeMap<String, Vec<String>>, Vec<Problem>> {
+    let selection = Selection::new(parser, "try", &settings::read(parser, &load(path)?)?);
+    let mut options: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for setting in selection.settings {
+        options.entry(setting.key.name.to_owned()).or_default().extend(setting.values);
+    }
+    Ok(options)
 }
 
 /// The JSON Schema as it is printed.

@@ -16,6 +16,7 @@ pub(super) const ROWS: &[(&str, &[Row])] = &[
     ("bisect", BISECT),
     ("validate", VALIDATE),
     ("list", LIST),
+    ("audit", AUDIT),
     ("diff", DIFF),
     ("images", IMAGES),
     ("init", INIT),
@@ -296,6 +297,16 @@ const LIST: &[Row] = &[
     ("clients", "", "--clients"),
     ("workers", "--clients", "--clients --workers fixtures/suites/valid"),
     ("json", "", "--json"),
+];
+
+const AUDIT: &[Row] = &[
+    ("paths", "suites/pins.yaml", "fixtures/workers/go"),
+    ("pins", "--pin kafka=4.1.2", "--pin kafka=4.3.1"),
+    ("sets", "suites/pins.yaml", "suites/pins.yaml --set previous"),
+    ("clients", "suites/pins.yaml", "suites/pins.yaml --clients previous"),
+    ("against", "--pin kafka=4.3.1", "--pin kafka=4.3.1 --against kafka=4.1.2"),
+    ("format", "--pin kafka=4.3.1", "--pin kafka=4.3.1 --format json"),
+    ("out", "--pin kafka=4.3.1 --out {new}", "--pin kafka=4.3.1 --out {inputs}/schema.sql"),
 ];
 
 const DIFF: &[Row] = &[
