@@ -10,7 +10,7 @@ ackproof:
   script:
     - >-
       docker run --rm --network host -v /var/run/docker.sock:/var/run/docker.sock
-      -v "$CI_PROJECT_DIR:/workspace" "$ACKPROOF_RUNNER_IMAGE" run suites --workers rust
+      -v "$CI_PROJECT_DIR:/workspace" "$ACKPROOF_RUNNER_IMAGE" run --locked
   artifacts:
     when: always
     paths: [ackproof-out/]

@@ -80,8 +80,27 @@ def action(folder: Path, inputs: dict[str, str], workspace: Path) -> Path:
     return uploaded
 
 
+def post_comment(job: dict[str, Any]) -> None:
+    """Run a job that comments on a pull request. The comment becomes FOLDER/comment.md."""
+    download, post = job["steps"]
+    workspace = new_workspace()
+    for artifact in ARTIFACTS.glob(download["with"]["pattern"]):
+        copy(artifact, workspace / download["with"]["path"])
+    context = {"github.token": "none", "github.repository": "example/shop"}
+    context["github.event.pull_request.number"] = "1"
+    env = expand(post["env"], context) | {"COMMENT": str(FOLDER / "comment.md")}
+    env |= {"GITHUB_SERVER_URL": "https://example.org", "GITHUB_RUN_ID": "1"}
+    shell(["bash"], 'gh() { cp "${@: -1}" "$COMMENT"; }\n' + post["run"], workspace, env)
+
+
 def github(path: Path) -> Path:
-    for job in load(path)["jobs"].values():
+    """Run the jobs of a pull request, whose target branch is the repository's previous commit."""
+    for name, job in load(path)["jobs"].items():
+        if job.get("if") == "github.event_name != 'pull_request'":
+            continue
+        if name == "comment":
+            post_comment(job)
+            continue
         matrix = job.get("strategy", {}).get("matrix", {})
         rows = list(itertools.product(*matrix.values()))
         for row in rows:
@@ -89,9 +108,11 @@ def github(path: Path) -> Path:
             context["strategy.job-total"] = str(len(rows))
             workspace = new_workspace()
             for step in job["steps"]:
-                uses = step["uses"].split("@")[0]
-                if uses == "actions/checkout":
-                    copy(Path.cwd(), workspace)
+                uses = step.get("uses", "").split("@")[0]
+                if "run" in step:
+                    shell(["bash"], step["run"], workspace, {})
+                elif uses == "actions/checkout":
+                    copy(Path.cwd(), workspace / step.get("with", {}).get("path", ""))
                 else:
                     folder = HERE.parents[1] / uses.removeprefix("OWNER/ackproof/")
                     result = action(folder, expand(step["with"], context), workspace)

@@ -5,7 +5,9 @@ description: Runs suites or tests a service against real brokers and keeps the e
 
 inputs:
   command:
-    description: '`run` for suites, `try` or `chaos` for the service in ackproof.yaml, or `build` to fill the cache'
+    description: >-
+      `run` for suites, `try` or `chaos` for the service in ackproof.yaml, `audit` for known defects, or `build` to fill
+      the cache
     default: run
   arguments:
     description: Arguments of that command, one a line, without quotes
@@ -74,10 +76,10 @@ runs:
           # A single artifact is downloaded without a folder of its own.
           mapfile -t shards < <(find ackproof-out/shards -maxdepth 2 -name previous-run -prune -o -name plan.json -printf '%h\n' | sort)
           words=(--merge "${shards[@]}" "${words[@]}")
-        elif [[ $COMMAND == try || $COMMAND == chaos || $COMMAND == build ]]; then
+        elif [[ $COMMAND =~ ^(try|chaos|audit|build)$ ]]; then
           words=("--$COMMAND" "${words[@]}")
         elif [ "$COMMAND" != run ]; then
-          echo "invalid command '$COMMAND': expected run, try, chaos or build" >&2
+          echo "invalid command '$COMMAND': expected run, try, chaos, audit or build" >&2
           exit 2
         fi
         "$ROOT/ci/pipelines/run" "${words[@]}"

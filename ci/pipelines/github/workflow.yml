@@ -8,6 +8,4 @@ jobs:
       - uses: actions/checkout@v7
       - uses: OWNER/ackproof/ci/pipelines/github@REF
         with:
-          arguments: |
-            suites
-            --workers=rust
+          arguments: --locked

@@ -13,8 +13,8 @@ ackproof:
     # Add `-e NAME` for each CI/CD variable that the Compose file or the service file uses.
     - >-
       docker run --rm --init --network host -v /var/run/docker.sock:/var/run/docker.sock
-      -v "$CI_PROJECT_DIR:$CI_PROJECT_DIR" -w "$CI_PROJECT_DIR" "$ACKPROOF_RUNNER_IMAGE" try --dir ackproof-try
-      ${quick:+--quick}
+      -v "$CI_PROJECT_DIR:$CI_PROJECT_DIR" -w "$CI_PROJECT_DIR" "$ACKPROOF_RUNNER_IMAGE" try --locked
+      --dir ackproof-try ${quick:+--quick}
   artifacts:
     when: always
     paths: [ackproof-try/out/]

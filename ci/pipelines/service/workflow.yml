@@ -13,4 +13,6 @@ jobs:
         with:
           command: try
           # The nightly run has all default scenarios.
-          arguments: ${{ github.event_name != 'schedule' && '--quick' || '' }}
+          arguments: |
+            --locked
+            ${{ github.event_name != 'schedule' && '--quick' || '' }}

@@ -11,7 +11,7 @@ ackproof-shard:
   script:
     - >-
       docker run --rm --network host -v /var/run/docker.sock:/var/run/docker.sock
-      -v "$CI_PROJECT_DIR:/workspace" "$ACKPROOF_RUNNER_IMAGE" run suites --workers rust --repeat 10
+      -v "$CI_PROJECT_DIR:/workspace" "$ACKPROOF_RUNNER_IMAGE" run --locked --repeat 10
       --shard "$CI_NODE_INDEX/$CI_NODE_TOTAL" --out "ackproof-out/shard-$CI_NODE_INDEX"
   artifacts:
     when: always

@@ -16,8 +16,7 @@ jobs:
         with:
           name: shard-${{ matrix.shard }}
           arguments: |
-            suites
-            --workers=rust
+            --locked
             --repeat=10
             --shard=${{ matrix.shard }}/${{ strategy.job-total }}
   merge:
