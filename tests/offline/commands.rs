@@ -4,6 +4,7 @@
 pub mod output_dirs;
 
 mod against;
+mod audit;
 mod bisect;
 mod chaos;
 mod ci_logs;

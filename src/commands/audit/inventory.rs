@@ -178,13 +178,12 @@ impl Reader<'_> {
     }
 
     fn add_pins(&mut self, path: &Path, sources: &Sources) -> Result<(), Error> {
-        let pinned =
-            (pinned_releases(path, &sources.sets, &sources.clients)?, Vec::<suite::Problem>::new());
-        for pin in pinned.0 {
+        let pinned = pinned_releases(path, &sources.sets, &sources.clients)?;
+        for pin in pinned.releases {
             let bundled = pin.bundled.or_else(|| dependencies::bundled_with(&pin.release));
             self.add(pin.release, bundled, &pin.file);
         }
-        for problem in pinned.1 {
+        for problem in pinned.unresolved {
             self.add_gap(None, format!("{}: {}", problem.file, problem.message));
         }
         Ok(())

@@ -15,7 +15,8 @@ use crate::reports::text::escape_line;
 
 const TITLE: &str = "ackproof audit";
 const GAPS: &str = "Not audited";
-const INSTRUCTION: &str = "To accept a loss that cannot affect you, append its entry to deviations.yaml, with your reason:";
+const INSTRUCTION: &str = "To accept a loss that cannot affect you, append its entry to \
+    deviations.yaml, with your reason:";
 const LIMIT: &str = "The records cover only the versions and features that were tested.";
 
 /// Escapes the user's text. That of the records is ackproof's own, and already Markdown.

@@ -24,19 +24,27 @@ pub(crate) struct PinnedRelease {
     pub(crate) bundled: Option<Release>,
 }
 
+#[derive(Debug)]
+pub(crate) struct PinnedReleases {
+    pub(crate) releases: Vec<PinnedRelease>,
+    /// One for each pin whose file gives no version. It does not hide the other pins.
+    pub(crate) unresolved: Vec<Problem>,
+}
+
 /// The servers and clients that a pins file names, or the pins files of a directory. Without names
 /// of sets or client sets, the defaults of `run` apply. Empty for a directory without pins.
 pub(crate) fn pinned_releases(
     path: &Path,
     sets: &[String],
     client_sets: &[String],
-) -> Result<Vec<PinnedRelease>, Vec<Problem>> {
+) -> Result<PinnedReleases, Vec<Problem>> {
     let files = if path.is_dir() {
         FILES.iter().map(|name| path.join(name)).filter(|file| file.is_file()).collect()
     } else {
         vec![path.to_owned()]
     };
     let mut releases = Vec::new();
+    let mut unresolved = Vec::new();
     let (mut known_sets, mut known_client_sets) = (Vec::new(), Vec::new());
     for file in files {
         let mut loaded = suite::load(&[&file]);
@@ -66,14 +74,14 @@ pub(crate) fn pinned_releases(
             }
             resolver.resolve(pins);
         }
-        fail_on_errors(resolver.problems)?;
+        unresolved.extend(resolver.problems);
         releases.extend(resolver.resolved);
     }
     require_known("pin set", sets, &known_sets)?;
     require_known("client set", client_sets, &known_client_sets)?;
     releases.sort();
     releases.dedup();
-    Ok(releases)
+    Ok(PinnedReleases { releases, unresolved })
 }
 
 fn require_known(kind: &str, names: &[String], known: &[String]) -> Result<(), Vec<Problem>> {
