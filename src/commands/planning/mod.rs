@@ -23,6 +23,7 @@ use jiff::tz::TimeZone;
 
 use self::worker_dirs::{WORKERS_DIR, WorkerManifests, load_manifest, manifest_paths};
 use super::stderr;
+use crate::defects;
 use crate::host::env::checkout;
 use crate::plan::{self, Plan, Request, Unit};
 use crate::suite::definition::client_libraries::ClientLibraries;
@@ -77,6 +78,7 @@ fn complete<P: AsRef<Path>>(mut loaded: LoadedFiles, paths: &[P], workers: &Path
     suite::respell_options(&mut loaded);
     let today = TimeZone::UTC.to_datetime(Timestamp::now()).date();
     loaded.problems.extend(suite::validate_expiry_dates(&loaded, today));
+    loaded.problems.extend(defects::acceptance::unknown_ids(&loaded));
     loaded
 }
 
