@@ -1,6 +1,6 @@
 //! Parses pip's requirements files, and spells Python's versions.
 
-use pep508_rs::pep440_rs::{Operator, Version, VersionSpecifiers};
+use pep440_rs::{Operator, Version, VersionSpecifiers};
 
 use super::packages::Ecosystem::Python;
 use super::{Content, Entry, Include, ParseError, Reason};

@@ -80,7 +80,7 @@ pub const CONFINED_LIBRARIES: &[(&str, &[&str])] = &[
     ("bollard", &["src/host/containers/", "src/host/env/docker", "src/host/process/container"]),
     ("hyper", &["src/servers/effects/http/"]),
     ("rdkafka", &["src/servers/brokers/kafka"]),
-    ("pep508_rs", &["src/dependencies/formats/python.rs"]),
+    ("pep440_rs", &["src/dependencies/formats/python.rs"]),
     ("gomod_parser", &["src/dependencies/formats/go.rs"]),
     ("toml", &["src/dependencies/formats/"]),
 ];
