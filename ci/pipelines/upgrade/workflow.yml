@@ -42,8 +42,8 @@ on:
   workflow_dispatch:
     # For the job `server`.
     inputs:
-      old: {description: 'Old server, such as kafka=4.1.2. Leave it empty to only fill the cache'}
-      new: {description: 'New server, such as kafka=4.3.1'}
+      old: {description: 'Old server, such as kafka=4.3.1. Leave it empty to only fill the cache'}
+      new: {description: 'New server, such as kafka=4.4.0'}
 permissions: {contents: read}
 jobs:
   # Pull requests share no cache with each other, but all can read that of the default branch.
