@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 pub(crate) use self::checkout::clients_of;
 pub(crate) use self::file::clients_in;
 pub(crate) use self::formats::bundled::bundled_with;
-pub(crate) use self::formats::packages::{broker_of, products};
+pub(crate) use self::formats::packages::products;
 use self::formats::{Entry, Format, ParseError, Reason};
 use self::maven::{MavenError, is_pom};
 use crate::names::release::Release;
@@ -41,6 +41,18 @@ pub(crate) struct Unlocked {
     /// The name in the file, which can be that of a framework that brings the client.
     package: String,
     reason: Reason,
+}
+
+impl Unlocked {
+    /// Whether no lock file can give its version, as for a fork, so that only a pin can.
+    pub(crate) fn needs_pin(&self) -> bool {
+        !self.reason.can_be_settled()
+    }
+
+    /// Whether the two differ only in their files.
+    pub(crate) fn has_same_cause(&self, other: &Self) -> bool {
+        self.package == other.package && self.reason == other.reason
+    }
 }
 
 impl fmt::Display for Unlocked {

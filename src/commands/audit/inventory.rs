@@ -10,7 +10,7 @@ use crate::commands::planning::followed_pins::pinned_releases;
 use crate::commands::planning::pin;
 use crate::commands::{command, service_file};
 use crate::defects::acceptance::unknown_ids;
-use crate::dependencies::{self, Clients, DependencyError};
+use crate::dependencies::{self, Clients, DependencyError, Unlocked};
 use crate::host::containers::compose::files::{DEFAULT_NAMES, with_override};
 use crate::host::containers::compose::stack;
 use crate::names::release::Release;
@@ -71,6 +71,7 @@ impl Sources {
     pub(super) fn read(&self) -> Result<Inventory, Error> {
         let mut inventory = Inventory::default();
         let mut has_pins = false;
+        let mut pinned_products = Vec::new();
         for path in &self.paths {
             if !path.exists() {
                 let name = path.display();
@@ -81,7 +82,8 @@ impl Sources {
             let kind = PathKind::of(path);
             let is_checkout = kind == PathKind::Checkout;
             let root = if is_checkout { path } else { path.parent().unwrap_or(path) };
-            let mut reader = Reader { root, inventory: &mut inventory };
+            let mut reader =
+                Reader { root, inventory: &mut inventory, pinned_products: &mut pinned_products };
             if is_checkout || kind == PathKind::Pins {
                 reader.add_pins(path, self)?;
                 has_pins = true;
@@ -141,6 +143,8 @@ struct Reader<'a> {
     /// The checkout, or the directory of the file.
     root: &'a Path,
     inventory: &'a mut Inventory,
+    /// The products that a pins file gives a version.
+    pinned_products: &'a mut Vec<String>,
 }
 
 impl Reader<'_> {
@@ -181,6 +185,7 @@ impl Reader<'_> {
         let pinned = pinned_releases(path, &sources.sets, &sources.clients)?;
         for pin in pinned.releases {
             let bundled = pin.bundled.or_else(|| dependencies::bundled_with(&pin.release));
+            self.pinned_products.push(pin.release.product.clone());
             self.add(pin.release, bundled, &pin.file);
         }
         for problem in pinned.unresolved {
@@ -195,16 +200,29 @@ impl Reader<'_> {
             Err(error @ DependencyError::UnknownFormat(_)) => return Err(Error::usage(error)),
             Err(error) => Clients { errors: vec![error], ..Clients::default() },
         };
+        self.add_unlocked(clients.unlocked);
         for client in clients.locked {
             self.add(client.release, client.bundled, &client.file);
-        }
-        for unlocked in clients.unlocked {
-            self.add_gap(Some(unlocked.product), unlocked.to_string());
         }
         for error in clients.errors {
             self.add_gap(None, error.to_string());
         }
         Ok(())
+    }
+
+    /// Adds one gap for all files with the same cause, because a build can have many modules.
+    fn add_unlocked(&mut self, mut unlocked: Vec<Unlocked>) {
+        let is_pinned = |product| self.pinned_products.iter().any(|pinned| pinned == product);
+        unlocked.retain(|client| !(client.needs_pin() && is_pinned(client.product)));
+        while !unlocked.is_empty() {
+            let first = unlocked.remove(0);
+            let other_files = unlocked.extract_if(.., |other| first.has_same_cause(other)).count();
+            let message = match other_files {
+                0 => first.to_string(),
+                _ => format!("{first} (files with this cause: {})", other_files + 1),
+            };
+            self.add_gap(Some(first.product), message);
+        }
     }
 
     /// Returns the Compose files that it names.

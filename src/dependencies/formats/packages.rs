@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use self::Ecosystem::{Cargo, Go, Maven, Native, Npm, NuGet, Python, Ruby};
-use crate::names::BrokerKind::{self, Kafka, Pulsar};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Ecosystem {
@@ -18,47 +17,47 @@ pub(crate) enum Ecosystem {
     Native,
 }
 
-/// The ecosystem, the package names separated by spaces, the product and its broker.
-type ClientRow = (Ecosystem, &'static str, &'static str, BrokerKind);
+/// The ecosystem, the package names separated by spaces, and the product.
+type ClientRow = (Ecosystem, &'static str, &'static str);
 
 /// A Go module is listed without its major version. Its submodules have versions of their own, so
 /// they do not count.
 #[rustfmt::skip]
 const CLIENTS: &[ClientRow] = &[
-    (Python, "confluent-kafka python-confluent-kafka", "confluent-kafka", Kafka),
-    (Python, "aiokafka", "aiokafka", Kafka),
-    (Python, "kafka-python", "kafka-python", Kafka),
-    (Python, "kafka-python-ng", "kafka-python-ng", Kafka),
-    (Python, "pykafka", "pykafka", Kafka),
-    (Python, "pulsar-client", "pulsar-client-python", Pulsar),
-    (Go, "github.com/twmb/franz-go", "franz-go", Kafka),
-    (Go, "github.com/IBM/sarama github.com/Shopify/sarama", "sarama", Kafka),
-    (Go, "gopkg.in/Shopify/sarama.v1", "sarama", Kafka),
-    (Go, "github.com/segmentio/kafka-go", "kafka-go", Kafka),
-    (Go, "github.com/confluentinc/confluent-kafka-go", "confluent-kafka-go", Kafka),
-    (Go, "gopkg.in/confluentinc/confluent-kafka-go.v1", "confluent-kafka-go", Kafka),
-    (Go, "github.com/apache/pulsar-client-go", "pulsar-client-go", Pulsar),
-    (Npm, "kafkajs", "kafkajs", Kafka),
-    (Npm, "node-rdkafka", "node-rdkafka", Kafka),
-    (Npm, "@confluentinc/kafka-javascript", "confluent-kafka-javascript", Kafka),
-    (Npm, "@platformatic/kafka", "platformatic-kafka", Kafka),
-    (Npm, "kafka-node", "kafka-node", Kafka),
-    (Npm, "pulsar-client", "pulsar-client-node", Pulsar),
-    (Cargo, "rdkafka", "rdkafka", Kafka),
-    (Cargo, "rdkafka-sys", "librdkafka", Kafka),
-    (Cargo, "rskafka", "rskafka", Kafka),
-    (Cargo, "kafka", "kafka-rust", Kafka),
-    (Cargo, "pulsar", "pulsar-rs", Pulsar),
-    (Maven, "org.apache.kafka:kafka-clients", "kafka-clients", Kafka),
-    (Maven, "org.apache.pulsar:pulsar-client", "pulsar-client-java", Pulsar),
-    (Maven, "org.apache.pulsar:pulsar-client-original", "pulsar-client-java", Pulsar),
-    (Maven, "org.apache.pulsar:pulsar-client-all", "pulsar-client-java", Pulsar),
-    (NuGet, "Confluent.Kafka", "confluent-kafka-dotnet", Kafka),
-    (NuGet, "DotPulsar", "dotpulsar", Pulsar),
-    (Ruby, "rdkafka karafka-rdkafka", "rdkafka-ruby", Kafka),
-    (Ruby, "ruby-kafka", "ruby-kafka", Kafka),
-    (Native, "librdkafka", "librdkafka", Kafka),
-    (Native, "pulsar-client-cpp", "pulsar-client-cpp", Pulsar),
+    (Python, "confluent-kafka python-confluent-kafka", "confluent-kafka"),
+    (Python, "aiokafka", "aiokafka"),
+    (Python, "kafka-python", "kafka-python"),
+    (Python, "kafka-python-ng", "kafka-python-ng"),
+    (Python, "pykafka", "pykafka"),
+    (Python, "pulsar-client", "pulsar-client-python"),
+    (Go, "github.com/twmb/franz-go", "franz-go"),
+    (Go, "github.com/IBM/sarama github.com/Shopify/sarama", "sarama"),
+    (Go, "gopkg.in/Shopify/sarama.v1", "sarama"),
+    (Go, "github.com/segmentio/kafka-go", "kafka-go"),
+    (Go, "github.com/confluentinc/confluent-kafka-go", "confluent-kafka-go"),
+    (Go, "gopkg.in/confluentinc/confluent-kafka-go.v1", "confluent-kafka-go"),
+    (Go, "github.com/apache/pulsar-client-go", "pulsar-client-go"),
+    (Npm, "kafkajs", "kafkajs"),
+    (Npm, "node-rdkafka", "node-rdkafka"),
+    (Npm, "@confluentinc/kafka-javascript", "confluent-kafka-javascript"),
+    (Npm, "@platformatic/kafka", "platformatic-kafka"),
+    (Npm, "kafka-node", "kafka-node"),
+    (Npm, "pulsar-client", "pulsar-client-node"),
+    (Cargo, "rdkafka", "rdkafka"),
+    (Cargo, "rdkafka-sys", "librdkafka"),
+    (Cargo, "rskafka", "rskafka"),
+    (Cargo, "kafka", "kafka-rust"),
+    (Cargo, "pulsar", "pulsar-rs"),
+    (Maven, "org.apache.kafka:kafka-clients", "kafka-clients"),
+    (Maven, "org.apache.pulsar:pulsar-client", "pulsar-client-java"),
+    (Maven, "org.apache.pulsar:pulsar-client-original", "pulsar-client-java"),
+    (Maven, "org.apache.pulsar:pulsar-client-all", "pulsar-client-java"),
+    (NuGet, "Confluent.Kafka", "confluent-kafka-dotnet"),
+    (NuGet, "DotPulsar", "dotpulsar"),
+    (Ruby, "rdkafka karafka-rdkafka", "rdkafka-ruby"),
+    (Ruby, "ruby-kafka", "ruby-kafka"),
+    (Native, "librdkafka", "librdkafka"),
+    (Native, "pulsar-client-cpp", "pulsar-client-cpp"),
 ];
 
 /// Packages that bring a client, and that client. They matter only in a file that lists just the
@@ -89,12 +88,7 @@ const CONFLUENT: &str = "confluent-kafka";
 
 /// Every client library, in alphabetical order.
 pub(crate) fn products() -> BTreeSet<&'static str> {
-    CLIENTS.iter().map(|&(_, _, product, _)| product).collect()
-}
-
-/// The broker of a client library. `None` for any other product, also a server.
-pub(crate) fn broker_of(product: &str) -> Option<BrokerKind> {
-    CLIENTS.iter().find(|(_, _, listed, _)| *listed == product).map(|&(.., broker)| broker)
+    CLIENTS.iter().map(|&(.., product)| product).collect()
 }
 
 impl Ecosystem {
@@ -121,7 +115,7 @@ impl Ecosystem {
     fn find_client(self, is_named: impl Fn(&str) -> bool) -> Option<&'static str> {
         let mut rows = CLIENTS.iter().filter(|(ecosystem, ..)| *ecosystem == self);
         let row = rows.find(|(_, names, ..)| names.split(' ').any(&is_named));
-        row.map(|&(_, _, product, _)| product)
+        row.map(|&(.., product)| product)
     }
 
     /// One spelling for all the names of a package.

@@ -4,8 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use super::{describe, repository, samples};
-use crate::dependencies::{Clients, broker_of, bundled_with, clients_in, is_dependency_file};
-use crate::names::BrokerKind;
+use crate::dependencies::{Clients, bundled_with, clients_in, is_dependency_file};
 use crate::names::release::Release;
 
 /// Reads the first file.
@@ -147,8 +146,5 @@ fn files_and_products_are_known_by_name() {
     for name in ["CMakeLists.txt", "go.sum", "tsconfig.json", "requirements.md", "3.13.0"] {
         assert!(!is_dependency_file(Path::new(name)), "{name}");
     }
-    assert_eq!(broker_of("librdkafka"), Some(BrokerKind::Kafka));
-    assert_eq!(broker_of("pulsar-client-cpp"), Some(BrokerKind::Pulsar));
-    assert_eq!(broker_of("postgres"), None);
     assert_eq!(bundled_with(&Release::new("confluent-kafka", "99.0.0")), None);
 }

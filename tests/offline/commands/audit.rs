@@ -134,6 +134,21 @@ fn a_version_that_cannot_be_read_is_inconclusive_unless_a_loss_is_known() {
 }
 
 #[test]
+fn a_pin_gives_the_version_of_a_vendors_build_but_not_of_a_range() {
+    let lock = "org.apache.kafka:kafka-clients:7.7.0-ccs=runtimeClasspath\n";
+    let dir = repository(&[("a/gradle.lockfile", lock), ("b/gradle.lockfile", lock)]);
+    let output = audit(&dir, "");
+    let text = &output.expect_exit_code(3).stdout;
+    assert_eq!(text.matches("7.7.0-ccs").count(), 1, "{text}");
+    assert!(text.contains("(files with this cause: 2)"), "{text}");
+    let pins = "kind: pins\nclients:\n  current: {kafka-clients: 3.7.0, aiokafka: 0.14.0}\n";
+    fs::write(dir.path().join("pins.yaml"), pins).unwrap();
+    audit(&dir, "").expect_exit_code(0);
+    fs::write(dir.path().join("requirements.txt"), "aiokafka>=0.12\n").unwrap();
+    audit(&dir, "").expect_exit_code(3);
+}
+
+#[test]
 fn bad_input_is_a_usage_error() {
     let dir = repository(&[("requirements.txt", NEW), ("README.md", "")]);
     for (line, expected) in [
