@@ -401,6 +401,8 @@ fn every_schema_object_is_closed_and_requires_all_its_properties() {
                 "/$defs/service/properties/comparison" => &["accepted"],
                 // An entry that only explains a failure has none.
                 "/$defs/known" => &["expires"],
+                // Only a wrapper has it.
+                "/$defs/clients/additionalProperties/items" => &["native"],
                 _ => &[],
             };
             assert_eq!(optional, expected, "{path} should require the others");

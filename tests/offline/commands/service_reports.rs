@@ -211,8 +211,10 @@ fn the_optional_objects_fit_the_schema_and_the_released_type() {
 fn the_defects_that_another_release_knows_are_no_edit() {
     let saved = SavedRun::with_facts();
     saved.run("judge", 1);
-    edit_json(&saved.dir.join("report.json"), |report| {
-        report["service"]["known_defects"] = json!([{"id": "of-another-release"}]);
-    });
+    let path = saved.dir.join("report.json");
+    let mut report = read_json(&path);
+    report["service"]["known_defects"] = json!([{"id": "of-another-release"}]);
+    let document: Document = serde_json::from_value(report).unwrap();
+    fs::write(path, serde_json::to_string_pretty(&document).unwrap() + "\n").unwrap();
     saved.run("verify", 0);
 }

@@ -26,6 +26,13 @@ fn replace_suite(definition: &Path, dir: &Path, suite: &str) {
     assert!(tar.status().expect("tar runs").success(), "{tar:?} failed");
 }
 
+/// The options for the servers of a recording, because its histories are named after them.
+fn recorded_pins(out: &Path) -> String {
+    let plan = crate::saved::read_plan(out).expect("a plan");
+    let servers = plan.units[0].scope.pins.iter().filter(|pin| pin.subject.library().is_none());
+    servers.map(|pin| format!(" --pin {}={}", pin.subject.component_name(), pin.version)).collect()
+}
+
 fn assert_same_suite(definition: &Path) {
     let dir = testdata::unpack(definition.with_extension("tar.gz"));
     let suite_file = fs::read_to_string(dir.path().join("try.yaml")).expect("a suite");
@@ -43,7 +50,10 @@ fn assert_same_suite(definition: &Path) {
     if arguments.iter().any(|line| line.starts_with("--compose")) {
         return;
     }
-    let line = format!("--only {} {}", scenarios.join(","), arguments.join(" "));
+    let mut line = format!("--only {} {}", scenarios.join(","), arguments.join(" "));
+    if !line.contains("--pin") {
+        line.push_str(&recorded_pins(&dir.path().join("out")));
+    }
     let test = parse(dir.path(), &line).expect("a service");
     let derived = test.derive_suite(&dir.path().join("out")).expect("the fault-free runs agree");
     // A recording was made with a relative `--dir`, which the suite has in the path of its samples.

@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn only_unknown_codes_are_replaced() {
-        let codes = [0, 3, 129, 120, 135, i16::MAX, -191];
+        let codes = [0, 3, 129, 1000, 135, i16::MAX, -191];
         let partitions = codes.map(|code| PartitionData::default().with_error_code(code));
         let topic = FetchableTopicResponse::default().with_partitions(partitions.to_vec());
         let response = api::FetchResponse::default().with_responses(vec![topic]);
