@@ -83,13 +83,13 @@ deviations:
     occurs: sometimes
   - scenarios: ["findings/auto-commit-on-close"]
     check: effects
-    for: {client: "rdkafka", versions: "0.39.0"}
+    for: {client: "rdkafka", versions: "0.39.0 || 0.40.0"}
     reason: "Dropping a consumer of the `rdkafka` crate polls and discards prefetched records, and then commits them"
     url: "https://docs.rs/rdkafka/0.39.0/src/rdkafka/consumer/base_consumer.rs.html#762-781"
     occurs: sometimes
   - scenarios: ["findings/auto-commit-on-close"]
     check: conserved
-    for: {client: "rdkafka", versions: "0.39.0"}
+    for: {client: "rdkafka", versions: "0.39.0 || 0.40.0"}
     reason: "Dropping a consumer of the `rdkafka` crate polls and discards prefetched records, and then commits them"
     url: "https://docs.rs/rdkafka/0.39.0/src/rdkafka/consumer/base_consumer.rs.html#762-781"
     occurs: sometimes
@@ -131,13 +131,13 @@ deviations:
     occurs: always
   - scenarios: ["client/pulsar-retry-chunked-*"]
     check: drained
-    for: {client: "pulsar-client-go", versions: "0.20.0 || 0.21.0"}
+    for: {client: "pulsar-client-go", versions: "0.20.0 || 0.21.0 || 0.22.0"}
     reason: "A consumer with a retry topic cannot acknowledge a chunked message"
     url: "https://github.com/apache/pulsar-client-go/blob/v0.21.0/pulsar/consumer_multitopic.go"
     occurs: always
   - scenarios: ["client/pulsar-retry-chunked-*"]
     check: conserved
-    for: {client: "pulsar-client-go", versions: "0.20.0 || 0.21.0"}
+    for: {client: "pulsar-client-go", versions: "0.20.0 || 0.21.0 || 0.22.0"}
     reason: "A consumer with a retry topic cannot acknowledge a chunked message"
     url: "https://github.com/apache/pulsar-client-go/blob/v0.21.0/pulsar/consumer_multitopic.go"
     occurs: always

@@ -50,10 +50,9 @@ fn assert_same_suite(definition: &Path) {
     if arguments.iter().any(|line| line.starts_with("--compose")) {
         return;
     }
-    let mut line = format!("--only {} {}", scenarios.join(","), arguments.join(" "));
-    if !line.contains("--pin") {
-        line.push_str(&recorded_pins(&dir.path().join("out")));
-    }
+    let has_pins = arguments.iter().any(|line| line.starts_with("--pin"));
+    let pins = if has_pins { String::new() } else { recorded_pins(&dir.path().join("out")) };
+    let line = format!("--only {}{pins} {}", scenarios.join(","), arguments.join(" "));
     let test = parse(dir.path(), &line).expect("a service");
     let derived = test.derive_suite(&dir.path().join("out")).expect("the fault-free runs agree");
     // A recording was made with a relative `--dir`, which the suite has in the path of its samples.
