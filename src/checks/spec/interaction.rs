@@ -157,6 +157,9 @@ pub(crate) enum Action {
     /// Kafka: remove the consumer from its group, then apply the request. It can rejoin after
     /// `lasts`.
     Evict,
+    /// Clusters only: hold the request until the program's topics have another leader or owner,
+    /// then forward it to the old one, which keeps running.
+    MoveLeader,
 }
 
 /// What an action does with the request itself. The proxy, the endpoints and the receipts follow
@@ -359,7 +362,7 @@ impl Action {
     pub(crate) fn handling(self) -> Handling {
         match self {
             Self::Error | Self::LastingError | Self::Outage => Handling::Fail,
-            Self::Delay | Self::Pause | Self::Outlast => Handling::HoldThenApply,
+            Self::Delay | Self::Pause | Self::Outlast | Self::MoveLeader => Handling::HoldThenApply,
             Self::Terminate | Self::Join | Self::TakeOver | Self::Evict => Handling::HoldThenApply,
             Self::KillBefore | Self::ColdStart | Self::NoResponse => Handling::HoldThenDiscard,
             Self::DeliverLate => Handling::DeliverLate,

@@ -284,6 +284,10 @@ impl Requests for UnitContext {
         self.supervisor().status().is_computing
     }
 
+    async fn move_leaders(&self) -> Outcome {
+        crate::run::service::topics::leaders::move_all(self).await
+    }
+
     async fn publish_later_events(&self) {
         later_events::publish_all_but_last(self).await;
     }

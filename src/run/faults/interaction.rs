@@ -51,6 +51,7 @@ pub(crate) async fn inject(
         Action::Terminate => fault.terminate().await,
         Action::Join => fault.join().await,
         Action::Evict => fault.evict().await,
+        Action::MoveLeader => fault.move_leader().await,
         Action::TakeOver => fault.take_over().await,
     }?;
     injection.record_healing(Ok::<_, EnvError>(String::from("requests are served again")));
@@ -276,6 +277,15 @@ impl ActiveFault<'_> {
         Ok(())
     }
 
+    async fn move_leader(&self) -> Result<(), EnvError> {
+        let unit = self.injection.unit;
+        let outcome = unit.move_leaders().await;
+        // The elections were not a stall.
+        unit.deadline().note_progress();
+        self.end_hold(outcome);
+        Ok(())
+    }
+
     async fn wait_for_assignment(&self) {
         let unit = self.injection.unit;
         let has_rebalanced = || !unit.is_rebalancing(self.process) || self.has_exited();
@@ -318,6 +328,7 @@ mod tests {
             ["terminate", "release", "kill", "publish", "restart"]
         );
         assert_eq!(calls("deliver_late").await, ["publish", "release"]);
+        assert_eq!(calls("move_leader").await, ["publish", "release"]);
         assert_eq!(calls("join").await, ["publish", "start peer", "release"]);
         assert_eq!(calls("take_over").await, ["publish", "hand over e-0001", "heal", "release"]);
     }

@@ -181,6 +181,10 @@ pub(crate) trait Requests: Send + Sync {
     fn starved_for(&self) -> Duration;
     /// Whether a service is busier than when it idles.
     fn is_computing(&self) -> bool;
+    /// Gives the source topic, and each topic that a service has written, to another broker.
+    async fn move_leaders(&self) -> Outcome {
+        Err(String::from("this server is not a cluster"))
+    }
     /// Publishes the events that are held back for the time of the fault.
     async fn publish_later_events(&self);
     /// Steadily publishes the events that are held back for a step of a swap.

@@ -131,6 +131,8 @@ fn every_action_is_in_the_matrix_or_has_a_reason() {
     assert!(actions.insert(Action::Pause));
     // While an event is handled, a takeover includes the eviction.
     assert!(actions.insert(Action::Evict));
+    // It needs a cluster, so only `leader-move` has it.
+    assert!(actions.insert(Action::MoveLeader));
     let schema = schemars::schema_for!(Action);
     let variants = schema.get("oneOf").and_then(|list| list.as_array()).expect("variants");
     assert_eq!(actions.len(), variants.len());

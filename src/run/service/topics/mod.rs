@@ -4,6 +4,7 @@
 mod creation;
 pub(crate) mod error_paths;
 pub(super) mod internal;
+pub(crate) mod leaders;
 mod leases;
 mod pattern;
 mod requests;

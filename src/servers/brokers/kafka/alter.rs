@@ -1,17 +1,25 @@
-//! Adds a partition to a Kafka topic, deletes all its records or rewinds its groups, and reads the
-//! change back.
+//! Adds a partition to a Kafka topic, moves its leaders, deletes all its records or rewinds its
+//! groups, and reads the change back.
 
 use rdkafka::admin::NewPartitions;
 use rdkafka::error::RDKafkaErrorCode;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
 use super::client::TopicState;
+use super::leadership::Leadership;
 use super::request::RequestError;
 use super::{KafkaObserver, admin_options, broker_error, members, offsets};
 use crate::names::TopicRole;
 use crate::servers::brokers::{AdminOutcome, BrokerError, UnitNames, confirm_rewind};
 
 impl KafkaObserver {
+    pub(super) async fn move_topic(&self, topic: &str) -> Result<AdminOutcome, BrokerError> {
+        let leadership = Leadership { bootstrap: self.bootstrap.clone() };
+        let (old, new) = leadership.move_topic(topic, &self.broker_ids).await?;
+        let text = format!("{topic} moved from broker {old} to broker {new}");
+        Ok(AdminOutcome { text, holds: old != new })
+    }
+
     pub(super) async fn add_partition(&self, topic: &str) -> Result<AdminOutcome, BrokerError> {
         let Some(before) = self.partition_count(topic).await? else {
             return Ok(AdminOutcome { text: format!("{topic} does not exist"), holds: false });

@@ -72,6 +72,27 @@ impl Leadership {
         .await
     }
 
+    /// Gives each partition of a topic another leader among `brokers`, even if it has only one
+    /// replica. Returns the old and the new leader of the first partition.
+    pub(super) async fn move_topic(
+        &self,
+        topic: &str,
+        brokers: &[i32],
+    ) -> Result<(i32, i32), BrokerError> {
+        let names = [topic.to_owned()];
+        let topics = Topics::Named(&names);
+        let before = poll("read the leaders", || self.agreed_partitions(topics)).await?;
+        self.elect(topics, |id, partition| {
+            let has_moved = before.get(id).is_none_or(|old| old.leader_id != partition.leader_id);
+            if has_moved { leader(partition) } else { successor(partition, brokers) }
+        })
+        .await?;
+        let after = poll("read the leaders", || self.agreed_partitions(topics)).await?;
+        let first_leader =
+            |all: &Partitions| all.values().next().map_or(-1, |partition| partition.leader_id.0);
+        Ok((first_leader(&before), first_leader(&after)))
+    }
+
     /// Waits until every partition has a leader, and needs no response from this broker.
     pub(crate) async fn wait_for_failover(&self, node_id: i32) -> Result<(), BrokerError> {
         self.elect(Topics::All, |_, partition| {
@@ -271,9 +292,23 @@ fn next_in_sync(partition: &Partition) -> Option<BrokerId> {
     followers.min_by_key(|broker| (*broker < leader, *broker))
 }
 
-/// The first replica is the preferred leader. A new order of the same replicas copies no data.
+/// A follower that is in sync or, for a partition with one replica, any other broker.
+fn successor(partition: &Partition, brokers: &[i32]) -> Option<BrokerId> {
+    if partition.replica_nodes.len() > 1 {
+        return next_in_sync(partition);
+    }
+    brokers.iter().copied().map(BrokerId).find(|broker| *broker != partition.leader_id)
+}
+
+/// The first replica is the preferred leader. A new order of the same replicas copies no data. A
+/// leader without a replica replaces the first.
 fn prefer(partition: &Partition, leader: BrokerId) -> ReassignablePartition {
     let mut replicas = partition.replica_nodes.clone();
+    if !replicas.contains(&leader)
+        && let Some(first) = replicas.first_mut()
+    {
+        *first = leader;
+    }
     replicas.sort_by_key(|broker| *broker != leader);
     ReassignablePartition::default()
         .with_partition_index(partition.partition_index)
@@ -310,6 +345,14 @@ mod tests {
     fn a_move_keeps_every_replica() {
         let reassignment = prefer(&partition(2, &[2, 3]), BrokerId(3));
         assert_eq!(reassignment.replicas, Some([3, 2, 1].map(BrokerId).into()));
+    }
+
+    #[test]
+    fn a_single_replica_is_reassigned_to_another_broker() {
+        let single = partition(1, &[1]).with_replica_nodes(vec![BrokerId(1)]);
+        assert_eq!(successor(&single, &[1, 2, 3]), Some(BrokerId(2)));
+        assert_eq!(prefer(&single, BrokerId(2)).replicas, Some(vec![BrokerId(2)]));
+        assert_eq!(successor(&partition(1, &[1]), &[1, 2, 3]), None);
     }
 
     #[test]

@@ -437,9 +437,8 @@ impl Broker for KafkaObserver {
             AdminAction::AddPartition => self.add_partition(names.topic(topic)).await,
             AdminAction::DeleteRecords => self.delete_records(names.topic(topic)).await,
             AdminAction::TerminateTopic => Err(broker_error("terminate a topic", "not supported")),
-            AdminAction::MoveTopic | AdminAction::MoveTopicBack => {
-                Err(broker_error("move a topic", "not supported"))
-            }
+            AdminAction::MoveTopic => self.move_topic(names.topic(topic)).await,
+            AdminAction::MoveTopicBack => Err(broker_error("move a topic back", "not supported")),
             AdminAction::Rewind => self.rewind(names, topic).await,
             AdminAction::Compact => self.wait_for_compaction(names, topic).await,
         }

@@ -42,6 +42,10 @@ pub(super) fn validate(validator: &mut Validator, route: &YamlPath, spec: &Inter
         let message = "a Pulsar consumer has no group: remove pulsar from `brokers`";
         validator.report(Rule::BrokerCannot, &route.key("action"), message);
     }
+    if spec.action == Action::MoveLeader && validator.scenario.topology.nodes == 1 {
+        let message = "`move_leader` requires a cluster: set `nodes: 3` in `topology`";
+        validator.report(Rule::OutOfBounds, &route.key("action"), message);
+    }
     if let Some(count) = spec.later_events {
         validate_later_events(validator, &route.key("later_events"), count, spec.event);
     }
