@@ -18,6 +18,7 @@ use crate::checks::service::risks::policy::Defaults;
 use crate::checks::spec::FaultSpec;
 use crate::checks::spec::admin::AdminAction;
 use crate::checks::spec::frame::FrameSelector;
+use crate::checks::spec::interaction::Action;
 use crate::checks::{CheckSpec, PinSubject};
 use crate::evidence::hashing::sha256_of;
 use crate::evidence::store::history_path;
@@ -244,6 +245,7 @@ pub(super) fn add_reference_units(mut plan: Plan) -> Plan {
     }
     plan.units.splice(..0, added.into_values());
     plan.units.iter_mut().filter(|unit| unit.state_check().is_some()).for_each(adapt_service_unit);
+    dedicate_cluster_of_leader_move(&mut plan.units);
     plan.add_units_without_endangered_requests();
     plan.link_overlaps();
     plan.without_unused_units()
@@ -349,6 +351,20 @@ fn burst_unit(serial: &Unit, reference_ids: &[String]) -> Unit {
         }
     }
     unit
+}
+
+/// Beside upgrades, no other unit would use the cluster of a leader move. As a dedicated one, it
+/// boots in turn with theirs, and frees its memory when the unit ends.
+fn dedicate_cluster_of_leader_move(units: &mut [Unit]) {
+    if units.iter().all(|unit| unit.lease != LeaseKind::Own) {
+        return;
+    }
+    for unit in units {
+        let mut faults = unit.faults.iter().filter_map(FaultSpec::as_interaction);
+        if faults.any(|fault| fault.action == Action::MoveLeader) {
+            unit.lease = LeaseKind::Own;
+        }
+    }
 }
 
 fn adapt_service_unit(unit: &mut Unit) {

@@ -15,7 +15,7 @@ use crate::names::interaction::{Dependency, Operation, tcp};
 type Explanation = Vec<(&'static str, String)>;
 
 /// The scenarios outside the matrix.
-const WORKLOADS: [(&str, &str); 25] = [
+const WORKLOADS: [(&str, &str); 27] = [
     ("fault-free", "None. The other scenarios are compared with this one."),
     ("published-twice", "The latest event of a key is published again, as by a producer's retry."),
     ("old-event", "An earlier event of a key is published again, after newer ones."),
@@ -28,6 +28,8 @@ const WORKLOADS: [(&str, &str); 25] = [
     ("broker-restart", "The broker is killed before an ACK reaches it, and is restarted."),
     ("leader-loss", "With --nodes, the broker that leads or owns the topic is killed."),
     ("coordinator-loss", "With --nodes, the Kafka broker that coordinates the group is killed."),
+    ("leader-move", "With --nodes, the topics move to another broker while the old one runs."),
+    ("long-outage", "With --nodes, the broker refuses the service's connections for 65 s."),
     ("upgrade-server", "With --upgrade, a server gets its new version while events arrive."),
     ("upgrade-server-killed", "With --upgrade, SIGKILL in the middle of the server's upgrade."),
     ("upgrade-server-rollback", "With --upgrade, the broker then gets its old version again."),

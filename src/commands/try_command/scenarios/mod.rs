@@ -8,6 +8,7 @@ mod delivery;
 pub(super) mod interrupted;
 mod other_paths;
 mod other_topics;
+mod outages;
 pub(super) mod overlaps;
 mod roles;
 mod servers;
@@ -150,12 +151,13 @@ impl Scenarios<'_> {
 
     pub(super) fn candidates(&self) -> Vec<Candidate> {
         if let Some(upgrade) = &self.service.upgrade {
-            return self.for_server_upgrade(upgrade.server);
+            return self.around_upgrade(upgrade.server);
         }
         let mut candidates = Vec::new();
         for (_, to_candidate, planned) in self.workloads() {
             candidates.extend(planned.into_iter().flatten().map(to_candidate));
         }
+        candidates.extend(self.long_outage().into_iter().chain(self.leader_move()));
         if let Some(overlap) = candidates.iter_mut().find(|candidate| candidate.is_overlap()) {
             overlap.is_quick = true;
         }
