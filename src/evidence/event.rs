@@ -204,6 +204,8 @@ pub enum Event {
     Printed(trace::PrintedOutput),
     /// One kind of request that a service sent.
     Interacted(interaction::ObservedInteraction),
+    /// How often a service sent one request to a broker that did not lead or own its topic.
+    Misdirected(interaction::MisdirectedRequests),
     /// The topics and groups that a service used.
     UsedNames(names::UsedNames),
     /// How far a service had got with the topic of another one, at the end of the unit.

@@ -3,7 +3,7 @@
 use super::History;
 use super::event::decision::Decision;
 use super::event::http::HttpCall;
-use super::event::interaction::ObservedInteraction;
+use super::event::interaction::{MisdirectedRequests, ObservedInteraction};
 use super::event::names::{Consumed, UsedNames};
 use super::event::query::QueryResult;
 use super::event::refusal::RefusedAddress;
@@ -42,6 +42,7 @@ payload_queries! {
     fault_probes: global_events, Probe(FaultProbe);
     http_calls: global_events, HttpCall(HttpCall);
     interactions: global_events, Interacted(ObservedInteraction);
+    misdirected_requests: global_events, Misdirected(MisdirectedRequests);
     query_results: global_events, Queried(QueryResult);
     refused_addresses: global_events, Refused(RefusedAddress);
     script_records: global_events, Script(ScriptRecord);

@@ -1,9 +1,10 @@
-//! The record of one interaction of a service. It is written at the end of a unit.
+//! The records that count a service's requests. They are written at the end of a unit.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::Process;
 use crate::names::interaction::Interaction;
 
 /// All requests of one interaction, from the first delivery on.
@@ -29,6 +30,21 @@ pub struct ObservedInteraction {
     /// Whether it went on after the service had finished its work, as a poll or a heartbeat does.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_sent_at_rest: bool,
+}
+
+/// The requests of one kind that brokers of a cluster refused, because another serves the topic.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct MisdirectedRequests {
+    pub(crate) process: Process,
+    /// The protocol's name for the request, such as `Produce`.
+    pub(crate) method: String,
+    /// The protocol's name for the latest error, such as `NOT_LEADER_OR_FOLLOWER`.
+    pub(crate) error: String,
+    pub(crate) count: u64,
+    /// The times of the first and the latest refusal, on the clock of `Record::at_us`.
+    pub(crate) first_us: u64,
+    pub(crate) last_us: u64,
 }
 
 fn is_zero(count: &u32) -> bool {

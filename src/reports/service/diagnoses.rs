@@ -104,6 +104,8 @@ fn sentences(kind: CauseKind) -> Sentences {
         CauseKind::NewEventConflicts => NEW_EVENT_CONFLICTS,
         CauseKind::NeverAcknowledged => NEVER_ACKNOWLEDGED,
         CauseKind::StopsAfterFailover => STOPS_AFTER_FAILOVER,
+        CauseKind::StaleLeader => STALE_LEADER,
+        CauseKind::NeverReconnects => NEVER_RECONNECTS,
         CauseKind::RefusedRequest => REFUSED_REQUEST,
         CauseKind::RefusedData => REFUSED_DATA,
     }
@@ -347,6 +349,20 @@ const NEVER_ACKNOWLEDGED: Sentences = Sentences {
     fix: "Acknowledge each message of a batch. On Pulsar, only a cumulative ACK covers earlier \
         messages, and it needs an Exclusive or Failover subscription. On Kafka, do not wait for \
         consecutive offsets: transactions and compaction leave gaps.",
+};
+
+const STALE_LEADER: Sentences = Sentences {
+    cause: "After a topic has moved to another broker, the client keeps repeating its request at \
+        the old one, which refuses it.",
+    fix: "Update the client library. After this error, a client must look the topic's broker up \
+        again, and wait before it retries.",
+};
+
+const NEVER_RECONNECTS: Sentences = Sentences {
+    cause: "After the broker has been away for over a minute, the service keeps running but its \
+        client never recovers.",
+    fix: "Let the client reconnect without a limit, or update it. If it gives up, create a new \
+        client or end the process.",
 };
 
 const STOPS_AFTER_FAILOVER: Sentences = Sentences {

@@ -221,6 +221,7 @@ fn a_stall_is_one_sentence_and_only_an_unexplained_pause_suggests_more_time() {
         related: None,
         refused: None,
         deliveries: None,
+        misdirected: None,
     };
     let more_time = "If such a pause is expected, raise `--timeout`.";
     for (kind, cause, state, hint) in [

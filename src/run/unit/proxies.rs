@@ -2,6 +2,7 @@
 //! their frames to the triggers and the subjects.
 
 mod feature_evidence;
+mod misdirected;
 pub(crate) mod store_frames;
 mod writers;
 
@@ -11,6 +12,7 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use async_trait::async_trait;
 
+use self::misdirected::MisdirectedLog;
 use self::writers::Writers;
 use super::context::UnitContext;
 use super::frame_buffer::FrameBuffer;
@@ -46,6 +48,7 @@ pub(crate) struct UnitProxies {
     database: Arc<UnitConnections>,
     frames: FrameBuffer,
     trace: EventTrace,
+    misdirected: MisdirectedLog,
     pub(crate) requests: RequestLog,
     pub(crate) request_trace: RequestTrace,
     pub(crate) writers: Writers,
@@ -79,8 +82,18 @@ impl UnitProxies {
             let compose = OnceLock::new();
             let request_trace = RequestTrace::default();
             let writers = Writers::default();
-            let proxies =
-                Self { broker, database, frames, trace, requests, request_trace, writers, compose };
+            let misdirected = MisdirectedLog::default();
+            let proxies = Self {
+                broker,
+                database,
+                frames,
+                trace,
+                misdirected,
+                requests,
+                request_trace,
+                writers,
+                compose,
+            };
             let _ = context.proxies.set(proxies);
         }
     }
@@ -96,6 +109,9 @@ impl UnitProxies {
         }
         for interaction in self.requests.take_interactions() {
             recorder.record(Event::Interacted(interaction));
+        }
+        for requests in self.misdirected.take() {
+            recorder.record(Event::Misdirected(requests));
         }
     }
 
@@ -220,6 +236,7 @@ impl UnitHooks {
         );
         request_trace::note_frame(&context, server, process, meaning);
         feature_evidence::record(&context, process, frame);
+        misdirected::note_frame(&context, server, process, meaning);
         if let Some(injection) = chaos::frames::on_frame(&context, server, process, frame, meaning)
         {
             return Some(injection);
@@ -270,6 +287,7 @@ impl ProxyHooks for UnitHooks {
         kinds.extend(wire::frame_kinds(server).into_iter().filter(|kind| {
             unit.records.is_some()
                 || feature_evidence::wants(unit, kind)
+                || misdirected::wants(unit, server, kind)
                 || logs_requests && can_have_operations(server, kind)
                 || counts_statements && is_sql_statement(kind)
                 || unit.chaos().is_some_and(|spec| chaos::frames::wants(spec, server, kind))

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::step::Step;
 use super::trace::Trace;
+use crate::evidence::event::interaction::MisdirectedRequests;
 use crate::evidence::event::{Exit, Process};
 use crate::names::interaction::Operation;
 
@@ -61,6 +62,8 @@ pub(crate) enum CauseKind {
     NewEventConflicts,
     NeverAcknowledged,
     StopsAfterFailover,
+    StaleLeader,
+    NeverReconnects,
     RefusedRequest,
     RefusedData,
 }
@@ -71,10 +74,17 @@ impl CauseKind {
         if is_duplicate { Self::DuplicateFails } else { Self::NewEventConflicts }
     }
 
-    /// Whether its evidence is only that the service did nothing more, which a defect of its client
+    /// Whether its evidence is only that the service did nothing new, which a defect of its client
     /// can cause too. Every other cause shows a mistake in the service's own requests.
     pub(crate) fn is_only_inaction(self) -> bool {
-        matches!(self, Self::NoRetry | Self::StopsAfterRebalance | Self::StopsAfterFailover)
+        matches!(
+            self,
+            Self::NoRetry
+                | Self::StopsAfterRebalance
+                | Self::StopsAfterFailover
+                | Self::StaleLeader
+                | Self::NeverReconnects
+        )
     }
 
     /// Whether this mistake also looks like `other` under some faults, so that one fix covers both.
@@ -124,6 +134,8 @@ pub(crate) struct LikelyCause {
     pub(crate) refused: Option<String>,
     /// The number of deliveries after which a share group has archived the event.
     pub(crate) deliveries: Option<u16>,
+    /// The requests that a client kept sending to a former leader.
+    pub(crate) misdirected: Option<MisdirectedRequests>,
 }
 
 impl LikelyCause {
@@ -147,6 +159,7 @@ impl LikelyCause {
             related: None,
             refused: None,
             deliveries: None,
+            misdirected: None,
         }
     }
 

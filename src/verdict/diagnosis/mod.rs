@@ -7,6 +7,7 @@ mod grouping;
 mod hints;
 mod injections;
 mod loss;
+mod outages;
 mod ownership;
 mod pipeline;
 mod queue;
@@ -162,12 +163,19 @@ pub(crate) fn diagnose(
         let own_trace = diagnosis.service().map(|service| trace.restricted_to(&[service]));
         let trace = own_trace.unwrap_or(trace);
         let stall = Stall::find(&trace, &cell.findings);
-        diagnosis.cause = refusal.or_else(|| stall.cause(&trace));
+        let of_client = || outages::of_stall(&unit.faults, &trace, stall.event.as_deref());
+        diagnosis.cause = refusal.or_else(of_client).or_else(|| stall.cause(&trace));
         diagnosis.stall = Some(stall);
         return diagnosis;
     }
     if diagnosis.symptom.is_about_rows() && !unit.is_overlap() {
         diagnosis = explain_rows(diagnosis, unit, cell, &trace, fault_free.as_ref(), tables);
+    }
+    if diagnosis.symptom == Symptom::Lost
+        && let Some(cause) = outages::of_loss(&unit.faults, &trace, &cell.anomalies.lost)
+    {
+        let targets = diagnosis.mechanism.tables.clone();
+        diagnosis.cause = Some(LikelyCause { targets, ..cause });
     }
     // A service that races can also lose an event in a crash, which no lock would cure.
     let has_own_cause = diagnosis.symptom == Symptom::Lost && diagnosis.cause.is_some();

@@ -2,6 +2,7 @@
 
 use crate::checks::{format_count, format_ids};
 use crate::evidence::event::Exit;
+use crate::evidence::event::interaction::MisdirectedRequests;
 use crate::names::interaction::Operation;
 use crate::verdict::diagnosis::{CauseKind, LikelyCause, Stall, Status, Step, Symptom};
 
@@ -20,6 +21,9 @@ pub(super) fn describe(cause: &LikelyCause, symptom: Symptom) -> String {
             return format!("The service sends {requests}, which Kafka 4 has removed.");
         }
         _ => {}
+    }
+    if let Some(requests) = &cause.misdirected {
+        return describe_misdirected(requests);
     }
     if cause.kind == CauseKind::DependsOnArrival {
         if cause.targets.is_empty() {
@@ -57,6 +61,12 @@ pub(super) fn describe(cause: &LikelyCause, symptom: Symptom) -> String {
         sentences.push(format!("Its value is in {}.", format_ids(&cause.targets)));
     }
     format!("{}: {}", cause.event, sentences.join(" "))
+}
+
+fn describe_misdirected(requests: &MisdirectedRequests) -> String {
+    let MisdirectedRequests { process, method, error, count, first_us, last_us } = requests;
+    let seconds = last_us.saturating_sub(*first_us).div_ceil(1_000_000);
+    format!("{process} sends {count} {method} requests in {seconds} s that each get {error}.")
 }
 
 fn abridge(mut items: Vec<String>, limit: usize) -> Vec<String> {
@@ -155,6 +165,9 @@ fn related_event(cause: &LikelyCause) -> Option<String> {
         }
         CauseKind::StopsAfterFailover => {
             format!("{process} does nothing after {event}, although every broker is back.")
+        }
+        CauseKind::NeverReconnects => {
+            format!("The broker returns, but {process} never resumes the interrupted requests.")
         }
         CauseKind::CursorSkipsRow => {
             format!("{process} publishes {event}, which began later and committed earlier.")

@@ -138,6 +138,7 @@ impl Stuck {
             related: None,
             refused: None,
             deliveries: None,
+            misdirected: None,
         });
         self
     }
