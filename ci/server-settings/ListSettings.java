@@ -18,14 +18,15 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 
 /**
- * Usage: ListSettings kafka|pulsar|bookie RELEASE_LINE FILE
+ * Usage: ListSettings kafka|pulsar|bookie|kafka-defaults|pulsar-defaults RELEASE_LINE FILE
  *
- * <p>Appends the name, type and release line of each setting of the server on the class path to the
- * file. It uses only reflection, so that it runs with every version.
+ * <p>Appends the name, type or default, and release line of each setting of the server on the class
+ * path to the file. It uses only reflection, so that it runs with every version.
  */
 public final class ListSettings {
     private static final String TEXT = "text";
@@ -38,7 +39,9 @@ public final class ListSettings {
             case "kafka" -> listKafka();
             case "pulsar" -> listPulsar();
             case "bookie" -> listBookie();
-            default -> throw new IllegalArgumentException("expected kafka, pulsar or bookie");
+            case "kafka-defaults" -> listKafkaDefaults();
+            case "pulsar-defaults" -> listPulsarDefaults();
+            default -> throw new IllegalArgumentException("unknown table " + arguments[0]);
         }
         List<String> rows = SETTINGS.entrySet().stream()
                 .map(setting -> String.join(" ", setting.getKey(), setting.getValue(), arguments[1]))
@@ -52,6 +55,37 @@ public final class ListSettings {
             String type = field(key, "type").toString().toLowerCase(Locale.ROOT);
             SETTINGS.put((String) field(key, "name"), kafkaType(type, field(key, "validator")));
         }
+    }
+
+    private static void listKafkaDefaults() throws ReflectiveOperationException {
+        Object definition = Class.forName("kafka.server.KafkaConfig").getMethod("configDef").invoke(null);
+        for (Object key : ((Map<?, ?>) field(definition, "configKeys")).values()) {
+            if ((boolean) key.getClass().getMethod("hasDefault").invoke(key)) {
+                SETTINGS.put((String) field(key, "name"), asInFile(field(key, "defaultValue")));
+            }
+        }
+    }
+
+    private static void listPulsarDefaults() throws ReflectiveOperationException {
+        Class<?> type = Class.forName("org.apache.pulsar.broker.ServiceConfiguration");
+        Object configuration = type.getConstructor().newInstance();
+        for (Field field : type.getDeclaredFields()) {
+            if (!Modifier.isStatic(field.getModifiers()) && !field.getName().equals("properties")) {
+                SETTINGS.put(field.getName(), asInFile(field(configuration, field.getName())));
+            }
+        }
+    }
+
+    private static String asInFile(Object value) {
+        return switch (value) {
+            case null -> "";
+            case Optional<?> optional -> asInFile(optional.orElse(null));
+            case Class<?> type -> type.getName();
+            case Set<?> items -> asInFile(items.stream().map(Object::toString).sorted().toList());
+            case Collection<?> items -> items.stream().map(Object::toString).collect(Collectors.joining(","));
+            case Map<?, ?> entries -> asInFile(entries.entrySet());
+            default -> value.toString();
+        };
     }
 
     private static String kafkaType(String type, Object validator) throws ReflectiveOperationException {

@@ -175,6 +175,10 @@ pub enum Event {
     Released { event: String },
     /// The broker does not know these keys of the user's configuration file.
     UnknownSettings { pin: String, keys: Vec<String> },
+    /// The server exited at its start, with an error that names these keys.
+    RejectedSettings { pin: String, keys: Vec<String> },
+    /// The settings of one version in an upgrade.
+    ServerDefaults(setting::ServerDefaults),
     /// A fault-free run had effects so late that the other runs need this settle time.
     LateEffects { settle_s: u16 },
     /// Long after their last write in a fault-free run, the services still wanted this share of a

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::checks::format_count;
 use crate::names::BrokerKind;
 use crate::names::identity::CellId;
-use crate::plan::server_config::{Reason, ServerConfig};
+use crate::plan::server_config::{Reason, ServerConfig, is_bookie_setting};
 use crate::verdict::RunReport;
 use crate::verdict::notes::UsedConfig;
 
@@ -45,7 +45,8 @@ pub(super) fn lines(report: &RunReport, detail: Detail) -> Vec<String> {
     let all = Vec::from_iter(by_file.values().flatten().map(|(_, used)| *used));
     let mut lines = Vec::new();
     for uses in by_file.values() {
-        let config = &uses[0].1.config;
+        let configs = || uses.iter().map(|(_, used)| &used.config);
+        let Some(config) = configs().max_by_key(|config| config.applied.len()) else { continue };
         lines.push(headline(config));
         let mut lists: Vec<(String, BTreeSet<String>)> = Vec::new();
         let mut add = |label: String, keys: BTreeSet<String>| match lists
@@ -66,8 +67,11 @@ pub(super) fn lines(report: &RunReport, detail: Detail) -> Vec<String> {
         if detail == Detail::Full {
             add(String::from("applied"), config.applied.keys().cloned().collect());
         }
-        for (reason, keys) in &config.left_out {
-            add(format!("left out, {}", describe(*reason)), keys.clone());
+        // A value can be the default of only one version.
+        for (reason, keys) in configs().flat_map(|config| &config.left_out) {
+            if let Some(description) = describe(*reason) {
+                add(format!("left out, {description}"), keys.clone());
+            }
         }
         lists.retain(|(_, keys)| !keys.is_empty());
         lines
@@ -100,18 +104,19 @@ fn unknown_keys(used: &UsedConfig, all: &[&UsedConfig]) -> (BTreeSet<String>, BT
     (removed, others)
 }
 
-/// A key that is left out can be a plugin's or a bookie's, which no version of the broker has.
+/// A key can be a bookie's, or a plugin's if it is left out. No version of the broker has those.
 fn is_for_broker(config: &ServerConfig, key: &String) -> bool {
     let reason = config.left_out.iter().find(|(_, keys)| keys.contains(key));
     match reason.map(|(reason, _)| reason) {
-        None => true,
+        None => !is_bookie_setting(key),
         Some(Reason::Security | Reason::Plugin | Reason::FreeText | Reason::Unrecognized) => false,
         Some(_) => config.broker == BrokerKind::Kafka,
     }
 }
 
-fn describe(reason: Reason) -> &'static str {
-    match reason {
+/// `None` if the user's files change nothing with these keys.
+fn describe(reason: Reason) -> Option<&'static str> {
+    Some(match reason {
         Reason::Security => "security",
         Reason::Precondition => "preconditions of the scenarios",
         Reason::Plugin => "plugins",
@@ -121,7 +126,9 @@ fn describe(reason: Reason) -> &'static str {
         Reason::FreeText => "no number, boolean or keyword",
         Reason::Empty => "empty values",
         Reason::Unrecognized => "no setting, or possibly part of a wrapped value",
-    }
+        Reason::Standalone => "only in runs on a standalone server",
+        Reason::Default | Reason::Unset => return None,
+    })
 }
 
 fn list(keys: &BTreeSet<String>, max_keys: usize) -> String {

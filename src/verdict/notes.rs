@@ -10,6 +10,7 @@ use super::pass_rate::Repetitions;
 pub(crate) use super::receipts::swap::UpgradeStep;
 use super::refusals::Refusals;
 pub(crate) use super::server_config::UsedConfig;
+use super::setting_changes::SettingChanges;
 use super::unit::JudgedUnits;
 pub(crate) use crate::checks::caveat::Caveat;
 use crate::checks::service::questions::Question;
@@ -41,6 +42,8 @@ pub(crate) struct CellNotes {
     pub(crate) acceptances: Vec<Acceptance>,
     /// One for each version of the broker that got a configuration file of the user's.
     pub(crate) settings: Vec<UsedConfig>,
+    /// Set if its broker was upgraded, and both versions have listed their settings.
+    pub(crate) setting_changes: Option<SettingChanges>,
 }
 
 impl CellNotes {
@@ -64,6 +67,7 @@ impl CellNotes {
                 .map(|unit| unit.details.upgrade_steps.clone())
                 .unwrap_or_default(),
             settings: super::server_config::of_cell(cell, units),
+            setting_changes: super::setting_changes::of_cell(cell, units),
             ..Self::default()
         }
     }

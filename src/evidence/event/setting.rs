@@ -1,4 +1,6 @@
-//! The record of a request version or a group setting of a service.
+//! The records of a service's request versions and group settings, and of a broker's settings.
+
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -11,4 +13,13 @@ use crate::names::client_setting::ClientSetting;
 pub struct UsedSetting {
     pub(crate) worker: String,
     pub(crate) setting: ClientSetting,
+}
+
+/// Every setting that a running broker has listed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ServerDefaults {
+    pub(crate) pin: String,
+    /// `None` if the broker does not tell the default, or if the value could be a secret.
+    pub(crate) values: BTreeMap<String, Option<String>>,
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::types::{self, Component};
-use super::{Reason, ServerConfig, reasons};
+use super::{Reason, ServerConfig, classes, defaults, reasons};
 use crate::names::BrokerKind;
 use crate::names::key_filter::KeyFilter;
 use crate::names::properties::{self, Entry};
@@ -53,6 +53,16 @@ pub(crate) struct FileError {
     pub(crate) error: ConfigError,
 }
 
+/// The place of a server's version in an upgrade.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Stage {
+    Old,
+    /// It starts on the data of the old version.
+    Upgraded,
+    /// It starts without data, as the new or the only version.
+    Current,
+}
+
 /// A server's configuration file. It has no `Debug`, because its entries can be secrets.
 pub(super) struct ConfigFile {
     pub(super) config: ServerConfig,
@@ -92,14 +102,17 @@ impl ConfigFile {
             file.add(entry);
         }
         file.checked.sort_by_key(|entry| entry.line);
-        file.check_values(None)?;
+        file.checked.iter().try_for_each(|entry| check_value(entry, None))?;
         Ok(file)
     }
 
     fn add(&mut self, entry: Entry) {
         let key = entry.key.clone();
-        let by_name = reasons::of_key(self.config.broker, &key);
-        let value = if entry.value.is_empty() {
+        let is_choice = classes::is_choice(&entry.value);
+        let by_name = reasons::of_key(self.config.broker, &key).filter(|_| !is_choice);
+        let value = if is_choice || types::has_keyword(&key, &entry.value) {
+            Ok(entry.value.clone())
+        } else if entry.value.is_empty() {
             // An empty list is a value of its own. Pulsar takes any other as the default.
             types::is_keyword_list(&key).then(String::new).ok_or(Reason::Empty)
         } else {
@@ -122,18 +135,28 @@ impl ConfigFile {
         self.config.left_out.entry(reason).or_default().insert(name);
     }
 
-    fn check_values(&self, version: Option<&str>) -> Result<(), ConfigError> {
-        for Entry { key, value, line, .. } in &self.checked {
-            if let Some(expected) = types::expected_instead(key, value, version) {
-                return Err(ConfigError::Value {
-                    line: line.unwrap_or_default(),
-                    key: key.clone(),
-                    expected: expected.to_string(),
-                    version: version.map(str::to_owned),
-                });
+    /// Fails if this version would refuse a value, unless that is the finding of an upgrade. The
+    /// server then gets the value, so that it is the server that refuses it.
+    fn for_version(&self, version: &str, stage: Stage) -> Result<ServerConfig, ConfigError> {
+        let mut config = self.config.clone();
+        for entry in &self.checked {
+            let Entry { key, value, .. } = entry;
+            let is_plain = value.is_empty() || reasons::plain_value(value).is_some();
+            let is_refused = match check_value(entry, Some(version)) {
+                Ok(()) => classes::is_removed(value, version),
+                Err(_) if stage == Stage::Upgraded && is_plain => true,
+                Err(error) => return Err(error),
+            };
+            if is_refused {
+                config.unlist(key);
+                config.applied.insert(key.clone(), value.clone());
+            } else if defaults::is_default(key, value, version) && config.unlist(key) {
+                let reason = if value.is_empty() { Reason::Unset } else { Reason::Default };
+                config.left_out.entry(reason).or_default().insert(key.clone());
             }
         }
-        Ok(())
+        config.left_out.retain(|_, keys| !keys.is_empty());
+        Ok(config)
     }
 
     fn locate(&self, error: ConfigError) -> FileError {
@@ -164,19 +187,17 @@ impl ConfigFiles {
         &self,
         broker: BrokerKind,
         version: &str,
-        is_old: bool,
+        stage: Stage,
     ) -> Result<Option<ServerConfig>, FileError> {
         let mut combined: Option<ServerConfig> = None;
         for component in components_of(broker) {
             let files = self.of_component(*component);
-            let selected = if is_old { files.first() } else { files.last() };
+            let selected = if stage == Stage::Old { files.first() } else { files.last() };
             let Some(file) = selected else { continue };
-            file.check_values(Some(version)).map_err(|error| file.locate(error))?;
+            let own = file.for_version(version, stage).map_err(|error| file.locate(error))?;
             match &mut combined {
-                Some(config) => {
-                    config.add_bookie(&file.config).map_err(|error| file.locate(error))?;
-                }
-                None => combined = Some(file.config.clone()),
+                Some(config) => config.add_bookie(&own).map_err(|error| file.locate(error))?,
+                None => combined = Some(own),
             }
         }
         Ok(combined)
@@ -188,6 +209,18 @@ impl ConfigFiles {
 }
 
 impl ServerConfig {
+    pub(super) fn for_standalone(mut self) -> Self {
+        for (key, _) in self.applied.extract_if(.., |key, _| classes::needs_cluster(key)) {
+            self.left_out.entry(Reason::Standalone).or_default().insert(key);
+        }
+        self
+    }
+
+    /// Returns whether the key was left out.
+    fn unlist(&mut self, key: &str) -> bool {
+        self.left_out.values_mut().any(|keys| keys.remove(key))
+    }
+
     fn add_bookie(&mut self, bookie: &Self) -> Result<(), ConfigError> {
         for (key, value) in &bookie.applied {
             if self.applied.insert(key.clone(), value.clone()).is_some_and(|own| own != *value) {
@@ -205,6 +238,17 @@ impl ServerConfig {
         self.bookie_file = Some(bookie.file.clone());
         Ok(())
     }
+}
+
+fn check_value(entry: &Entry, version: Option<&str>) -> Result<(), ConfigError> {
+    let Entry { key, value, line, .. } = entry;
+    let Some(expected) = types::expected_instead(key, value, version) else { return Ok(()) };
+    Err(ConfigError::Value {
+        line: line.unwrap_or_default(),
+        key: key.clone(),
+        expected: expected.to_string(),
+        version: version.map(str::to_owned),
+    })
 }
 
 /// The component that has most of the keys, or else the broker whose spelling most of them have.

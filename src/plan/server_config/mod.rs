@@ -1,5 +1,7 @@
 //! Gives the brokers of a plan the settings of the user's own configuration files.
 
+mod classes;
+pub(crate) mod defaults;
 mod files;
 mod hazards;
 mod obstacles;
@@ -13,8 +15,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use self::files::Stage;
 pub(crate) use self::files::{ConfigError, ConfigFiles, FileError};
-pub(crate) use self::reasons::Reason;
+#[cfg(feature = "servers")]
+pub(crate) use self::reasons::is_public;
+pub(crate) use self::reasons::{Reason, affects_delivery};
+pub(crate) use self::types::is_bookie_setting;
 use super::{Plan, ServerKey};
 use crate::checks::spec::swap::ServerUpgradePath;
 use crate::names::{BrokerKind, pulsar_node};
@@ -40,6 +46,13 @@ impl ServerConfig {
 
     pub(crate) fn keys(&self) -> impl Iterator<Item = &String> {
         self.applied.keys().chain(self.left_out.values().flatten())
+    }
+
+    /// Whether the files give this key a value, even if a test server does not get it.
+    pub(crate) fn sets(&self, key: &str) -> bool {
+        let has_value = |reason: &Reason| !matches!(reason, Reason::Empty | Reason::Unset);
+        self.applied.contains_key(key)
+            || self.left_out.iter().any(|(reason, keys)| has_value(reason) && keys.contains(key))
     }
 }
 
@@ -92,13 +105,17 @@ pub(crate) fn apply(
         let starts_old = server.then.is_some()
             || paths.clone().any(|path| path.from == server.pin)
                 && paths.clone().all(|path| path.to != server.pin);
-        let upgraded = server.then.iter().map(|pin| (pin, false));
-        for (pin, is_old) in std::iter::once((&server.pin, starts_old)).chain(upgraded) {
-            let config = match config_by_version.entry((unit.broker, pin.clone(), is_old)) {
+        let first_stage = if starts_old { Stage::Old } else { Stage::Current };
+        let is_cluster = server.is_pulsar_cluster();
+        let upgraded = server.then.iter().map(|pin| (pin, Stage::Upgraded));
+        for (pin, stage) in std::iter::once((&server.pin, first_stage)).chain(upgraded) {
+            let config = match config_by_version.entry((unit.broker, pin.clone(), stage)) {
                 Entry::Occupied(entry) => entry.into_mut(),
-                Entry::Vacant(entry) => entry.insert(files.for_server(unit.broker, pin, is_old)?),
+                Entry::Vacant(entry) => entry.insert(files.for_server(unit.broker, pin, stage)?),
             };
-            server.configs.extend(config.clone().map(|config| (pin.clone(), config)));
+            let Some(config) = config.clone() else { continue };
+            let config = if is_cluster { config } else { config.for_standalone() };
+            server.configs.insert(pin.clone(), config);
         }
     }
     for cell in &mut plan.cells {

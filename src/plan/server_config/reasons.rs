@@ -1,7 +1,7 @@
 //! Decides which settings of a configuration file a test server can take.
 //!
-//! Only booleans, numbers and the servers' own keywords are applied. No such value is an address or
-//! a password, even under a key that is unknown here. The words of a key give the other reasons.
+//! Only booleans, numbers and the servers' own keywords and classes are applied. No such value is
+//! an address or a password, even under an unknown key. The words of a key give the other reasons.
 
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +23,12 @@ pub(crate) enum Reason {
     Empty,
     /// It is listed by its line, because it can be part of a wrapped secret.
     Unrecognized,
+    /// Only a Pulsar cluster takes it.
+    Standalone,
+    /// It has upstream's default, so no report lists it.
+    Default,
+    /// It is empty, as by default.
+    Unset,
 }
 
 const WORDS: [(Reason, &str); 5] = [
@@ -83,6 +89,12 @@ const KEYWORDS: &str = "always_compatible always_incompatible backward backward_
     non-partitioned none partitioned producer producer_exception producer_request_hold range \
     reconnect share shared shutdown snappy streams uncompressed undefined uniform zlib zstd";
 
+/// The words of keys that decide whether, when or how often a message is stored and delivered.
+const DELIVERY_WORDS: &str = "ack acknowledgment acks backlog cleanup commit compaction consumer \
+    cursor deduplication delayed deleted delivery dispatch dispatcher election expiration fetch \
+    flush group insync isr leader message offset offsets producer quorum rebalance replica \
+    retention session share subscription timestamp transaction transactional ttl unacked";
+
 /// Kafka's keys are like `log.retention.ms`, and Pulsar's like `maxMessageSize`.
 pub(super) fn is_key_of(broker: BrokerKind, key: &str) -> bool {
     let is_lower = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
@@ -116,6 +128,21 @@ pub(super) fn of_key(broker: BrokerKind, key: &str) -> Option<Reason> {
         _ => None,
     };
     by_word.or(by_last_word).or_else(|| (!is_key_of(broker, key)).then_some(Reason::FreeText))
+}
+
+pub(crate) fn affects_delivery(broker: BrokerKind, key: &str) -> bool {
+    let is_unrelated =
+        matches!(of_key(broker, key), Some(Reason::Security | Reason::Address | Reason::Path));
+    let words = words_of(key);
+    !is_unrelated && DELIVERY_WORDS.split(' ').any(|listed| words.iter().any(|word| word == listed))
+}
+
+/// Whether a value that a server reports may be recorded. A custom image can have secrets.
+#[cfg(feature = "servers")]
+pub(crate) fn is_public(broker: BrokerKind, key: &str, value: &str) -> bool {
+    let is_switch = value.is_empty() || value.parse::<bool>().is_ok();
+    let is_private = matches!(of_key(broker, key), Some(Reason::Security | Reason::Address));
+    is_switch || (!is_private && plain_value(value).is_some())
 }
 
 /// `webServicePortTLS` has `web`, `service`, `port` and `tls`.

@@ -103,7 +103,8 @@ fn a_value_that_the_server_accepts_is_no_error() {
         ("dbStorage_rocksDB_maxSizeInLevel1MB=256#", ""),
         ("log.retention.ms=${env:RETENTION}\nlog.roll.ms=-1", "log.roll.ms=-1"),
         ("node.id={{ id }}\nlog.roll.ms=soon\nlog.roll.ms=+5", "log.roll.ms=+5"),
-        ("log.cleaner.min.cleanable.ratio=0.5d\ngroup.consumer.migration.policy=Upgrade", ""),
+        ("log.cleaner.min.cleanable.ratio=0.5d", ""),
+        ("group.consumer.migration.policy=Upgrade", "group.consumer.migration.policy=Upgrade"),
         ("vendor.limit.bytes=7\nvendor.delay.ms=\"5s\"", "vendor.limit.bytes=7"),
     ] {
         assert_eq!(applied(text), expected);
@@ -113,7 +114,8 @@ fn a_value_that_the_server_accepts_is_no_error() {
 #[test]
 fn a_value_must_suit_the_version_that_gets_it() {
     let files = add_all(&["log.segment.bytes=1000"]).unwrap();
-    let accepts = |version: &str| files.for_server(BrokerKind::Kafka, version, false).is_ok();
+    let accepts =
+        |version: &str| files.for_server(BrokerKind::Kafka, version, Stage::Current).is_ok();
     assert_eq!(["3.9.1", "4.0", "4.4.0-rc1", "7.9.0"].map(accepts), [true, false, false, true]);
 }
 
@@ -154,14 +156,14 @@ fn no_part_of_a_wrapped_secret_is_kept() {
 fn each_version_gets_one_file_for_its_brokers_and_one_for_its_bookies() {
     let texts = ["gcWaitTime=1", "maxMessageSize=1", "maxMessageSize=2", "log.roll.ms=3"];
     let files = add_all(&texts).unwrap();
-    for (is_old, expected) in [(true, ["1", "0"]), (false, ["2", "0"])] {
-        let config = files.for_server(BrokerKind::Pulsar, "4.2.4", is_old).unwrap().unwrap();
+    for (stage, expected) in [(Stage::Old, ["1", "0"]), (Stage::Current, ["2", "0"])] {
+        let config = files.for_server(BrokerKind::Pulsar, "4.2.4", stage).unwrap().unwrap();
         assert_eq!(Vec::from_iter(config.files()), expected);
         assert!(config.applied.keys().eq(["gcWaitTime", "maxMessageSize"]));
     }
     assert!(matches!(add_all(&["gcWaitTime=1"; 3]), Err(ConfigError::ThirdFile)));
     let files = add_all(&["maxMessageSize=1\ngcWaitTime=2", "gcWaitTime=1"]).unwrap();
-    let conflict = files.for_server(BrokerKind::Pulsar, "4.2.4", false).unwrap_err();
+    let conflict = files.for_server(BrokerKind::Pulsar, "4.2.4", Stage::Current).unwrap_err();
     assert_eq!(conflict.error.to_string(), "`gcWaitTime` has another value in 0");
 }
 
@@ -175,4 +177,50 @@ fn a_scenario_and_the_number_of_nodes_take_precedence() {
         Vec::from_iter(key.configured_settings().into_values()).join(" ")
     };
     assert_eq!([settings(1), settings(3), settings(5)], ["6 7 1", "6 7 2", "6 7 3"]);
+}
+
+fn on_pulsar(text: &str, version: &str) -> ServerConfig {
+    let files = add_all(&[text]).unwrap();
+    files.for_server(BrokerKind::Pulsar, version, Stage::Current).unwrap().unwrap()
+}
+
+#[test]
+fn a_left_out_key_with_the_default_of_its_version_is_kept_apart() {
+    let text = "defaultNumberOfNamespaceBundles=4\nbrokerServicePort=7000\ntokenSecretKey=";
+    let config = on_pulsar(text, "4.2.4");
+    let expected = serde_json::json!({
+        "address": ["brokerServicePort"],
+        "default": ["defaultNumberOfNamespaceBundles"],
+        "unset": ["tokenSecretKey"],
+    });
+    assert_eq!(serde_json::json!(config.left_out), expected);
+    assert!(config.sets("defaultNumberOfNamespaceBundles") && !config.sets("tokenSecretKey"));
+    let left_out = on_pulsar(text, "5.0.2").left_out;
+    assert!(left_out[&Reason::Precondition].contains("defaultNumberOfNamespaceBundles"));
+}
+
+#[test]
+fn a_built_in_choice_is_applied_but_a_load_manager_only_to_a_cluster() {
+    let text = "loadManagerClassName=\
+        org.apache.pulsar.broker.loadbalance.extensions.ExtensibleLoadManagerImpl\n\
+        delayedDeliveryTrackerFactoryClassName=\
+        org.apache.pulsar.broker.delayed.BucketDelayedDeliveryTrackerFactory\n\
+        dispatchRateLimiterFactoryClassName=com.example.Limiter";
+    let config = on_pulsar(text, "4.2.4");
+    let tracker = "delayedDeliveryTrackerFactoryClassName";
+    assert!(config.applied.keys().eq([tracker, "loadManagerClassName"]));
+    let standalone = config.for_standalone();
+    assert!(standalone.applied.keys().eq([tracker]));
+    assert!(standalone.left_out[&Reason::Standalone].contains("loadManagerClassName"));
+}
+
+#[test]
+fn the_new_version_gets_a_value_that_stops_it_from_starting() {
+    let text = "statsProviderClass=\
+        org.apache.pulsar.metrics.prometheus.bookkeeper.PrometheusMetricsProvider";
+    assert!(on_pulsar(text, "4.2.4").applied.is_empty());
+    assert!(on_pulsar(text, "5.0.2").applied.keys().eq(["statsProviderClass"]));
+    let files = add_all(&["log.segment.bytes=1000"]).unwrap();
+    let upgraded = files.for_server(BrokerKind::Kafka, "4.4.0", Stage::Upgraded).unwrap().unwrap();
+    assert_eq!(upgraded.applied["log.segment.bytes"], "1000");
 }

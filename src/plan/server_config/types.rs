@@ -74,6 +74,21 @@ pub(super) fn components_of(key: &str) -> Vec<Component> {
     definitions_of(key).iter().map(|definition| definition.component).collect()
 }
 
+pub(crate) fn is_bookie_setting(key: &str) -> bool {
+    components_of(key).contains(&Component::Bookie)
+}
+
+/// Whether the setting is an enumeration that has this value, in any supported version.
+pub(super) fn has_keyword(key: &str, value: &str) -> bool {
+    let mut types = definitions_of(key).iter().map(|definition| definition.value_type);
+    types.any(|one| matches!(one, ValueType::Keyword { .. }) && one.accepts(value))
+}
+
+/// `4.3` for `4.3.1`.
+pub(super) fn release_line(version: &str) -> String {
+    Vec::from_iter(version.split(['.', '-']).take(2)).join(".")
+}
+
 pub(super) fn is_keyword_list(key: &str) -> bool {
     let mut definitions = definitions_of(key).iter();
     definitions.any(|definition| matches!(definition.value_type, ValueType::List { .. }))
@@ -109,7 +124,7 @@ impl Definition {
     }
 
     fn is_of(&self, version: &str) -> bool {
-        let release_line = Vec::from_iter(version.split(['.', '-']).take(2)).join(".");
+        let release_line = release_line(version);
         self.release_lines.is_empty() || self.release_lines.iter().any(|own| *own == release_line)
     }
 
