@@ -1,101 +1,139 @@
-//! Upgrades a cluster's `metadata.version` feature to the highest level that the broker supports.
-//! This is irreversible: the level is never lowered again.
+//! Finalizes an upgrade as `kafka-features.sh upgrade --release-version` does: one request raises
+//! every feature to the default level of the running release. This is irreversible.
 
 use std::time::Instant;
 
 use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use kafka_protocol::messages::{
-    ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequest, UpdateFeaturesResponse,
+    ApiKey, ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequest, UpdateFeaturesResponse,
 };
 
 use super::client::REQUEST_TIMEOUT;
 use super::request::send_request;
+use super::version::{api_versions, offers};
 use super::{KafkaObserver, POLL_INTERVAL, broker_error};
 use crate::host::wait::{self, PollOutcome};
 use crate::servers::brokers::{AdminOutcome, BrokerError};
 
+const OPERATION: &str = "raise the feature levels";
 /// The feature that determines which Kafka versions can read the cluster's metadata.
 const METADATA_VERSION: &str = "metadata.version";
-/// Version 3 is the first with feature levels, and the highest that Kafka 3.7 and 3.8 accept.
-const API_VERSIONS_VERSION: i16 = 3;
 /// The `upgrade_type` that allows no downgrade.
 const UPGRADE: i8 = 1;
 
-/// The levels of `metadata.version`. Timeout errors print these field names.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Levels {
-    /// The highest level that the broker supports.
-    highest: i16,
-    /// The finalized level.
-    now: i16,
+/// A broker reports only its highest levels, which are its defaults except for these features. Each
+/// has the `metadata.version` of the first release whose upgrade raises it.
+const SUPPORTED_EARLY: [(&str, i16); 3] = [
+    // A preview in 4.0.
+    ("eligible.leader.replicas.version", 26),
+    // A preview in 4.1.
+    ("share.version", 28),
+    // Before 4.1, a static quorum cannot become a dynamic one.
+    ("kraft.version", 26),
+];
+
+/// A feature whose finalized level is below the default of the release.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Raise {
+    feature: String,
+    from: i16,
+    to: i16,
 }
 
 impl KafkaObserver {
-    pub(super) async fn upgrade_metadata_version(&self) -> Result<AdminOutcome, BrokerError> {
-        let operation = "raise the feature level";
-        let Levels { highest, now: previous } = self.feature_levels().await?;
-        let response =
-            send_request(&self.bootstrap, upgrade_request(highest), 1, REQUEST_TIMEOUT).await;
-        let response = response.map_err(|error| broker_error(operation, &error))?;
-        if let Some(text) = rejection(&response) {
+    /// The outcome does not hold if the release has no higher level, as after a patch release.
+    pub(super) async fn raise_features(&self) -> Result<AdminOutcome, BrokerError> {
+        let raises = self.due_raises().await?;
+        if raises.is_empty() {
+            let text = String::from("every feature already has the level of this release");
             return Ok(AdminOutcome { text, holds: false });
         }
-        wait::until(operation, Instant::now() + REQUEST_TIMEOUT, POLL_INTERVAL, || async {
-            match self.feature_levels().await {
-                Ok(levels) if levels.now == highest => PollOutcome::Done(()),
-                Ok(levels) => PollOutcome::NotYet(format!("{levels:?}")),
-                Err(error) => PollOutcome::NotYet(error.to_string()),
-            }
-        })
-        .await
-        .map_err(|error| broker_error(operation, &error))?;
-        let text = format!("{METADATA_VERSION} was {previous} and is now {highest}");
-        Ok(AdminOutcome { text, holds: previous < highest })
+        // The controller refuses until every node has told it of its new version.
+        let deadline = Instant::now() + REQUEST_TIMEOUT * 3;
+        let request = || self.request_due_raises();
+        let raised = wait::until("the new levels", deadline, POLL_INTERVAL * 5, request).await;
+        raised.map_err(|error| broker_error(OPERATION, &error))?;
+        Ok(AdminOutcome { text: describe(&raises), holds: true })
     }
 
-    async fn feature_levels(&self) -> Result<Levels, BrokerError> {
-        let operation = "read the feature level";
+    async fn request_due_raises(&self) -> PollOutcome<()> {
+        let raises = match self.due_raises().await {
+            Ok(raises) if raises.is_empty() => return PollOutcome::Done(()),
+            Ok(raises) => raises,
+            Err(error) => return PollOutcome::NotYet(error.to_string()),
+        };
+        let request = upgrade_request(&raises);
+        let observation = match send_request(&self.bootstrap, request, 1, REQUEST_TIMEOUT).await {
+            Ok(response) => rejection(&response),
+            Err(error) => Some(error.to_string()),
+        };
+        let unapplied = || format!("the broker does not report {}", describe(&raises));
+        PollOutcome::NotYet(observation.unwrap_or_else(unapplied))
+    }
+
+    async fn due_raises(&self) -> Result<Vec<Raise>, BrokerError> {
+        let served = api_versions(&self.bootstrap).await;
+        let served = served.map_err(|error| broker_error(OPERATION, &error))?;
+        // Version 3 omits the features that can be off. Kafka 3.7 and 3.8 have no later one.
+        let version = if offers(&served, ApiKey::ApiVersions, 4) { 4 } else { 3 };
         let request = ApiVersionsRequest::default()
             .with_client_software_name("ackproof".into())
             .with_client_software_version("1".into());
-        let response =
-            send_request(&self.bootstrap, request, API_VERSIONS_VERSION, REQUEST_TIMEOUT).await;
-        let response = response.map_err(|error| broker_error(operation, &error))?;
-        metadata_levels(&response)
-            .ok_or_else(|| broker_error(operation, "the response has no metadata.version level"))
+        let response = send_request(&self.bootstrap, request, version, REQUEST_TIMEOUT).await;
+        let response = response.map_err(|error| broker_error(OPERATION, &error))?;
+        raises_of(&response)
+            .ok_or_else(|| broker_error(OPERATION, "the response has no metadata.version level"))
     }
 }
 
-fn upgrade_request(level: i16) -> UpdateFeaturesRequest {
-    let update = FeatureUpdateKey::default()
-        .with_feature(METADATA_VERSION.into())
-        .with_max_version_level(level)
-        .with_upgrade_type(UPGRADE);
-    let timeout_ms = i32::try_from(REQUEST_TIMEOUT.as_millis()).unwrap_or(i32::MAX);
-    UpdateFeaturesRequest::default().with_timeout_ms(timeout_ms).with_feature_updates(vec![update])
+fn raises_of(response: &ApiVersionsResponse) -> Option<Vec<Raise>> {
+    let supported = &response.supported_features;
+    let release = supported.iter().find(|feature| feature.name.as_str() == METADATA_VERSION)?;
+    let mut raises = Vec::new();
+    for feature in supported {
+        let name = feature.name.as_str();
+        let is_early = SUPPORTED_EARLY
+            .iter()
+            .any(|(early, first_release)| *early == name && release.max_version < *first_release);
+        // A feature that is off is not listed.
+        let finalized = response.finalized_features.iter().find(|one| one.name == feature.name);
+        let from = finalized.map_or(0, |finalized| finalized.max_version_level);
+        if from < feature.max_version && !is_early {
+            raises.push(Raise { feature: name.to_owned(), from, to: feature.max_version });
+        }
+    }
+    raises.sort_by(|one, other| one.feature.cmp(&other.feature));
+    Some(raises)
 }
 
-/// The broker's error, if it rejected the update.
+fn describe(raises: &[Raise]) -> String {
+    let changes =
+        raises.iter().map(|Raise { feature, from, to }| format!("{feature} from {from} to {to}"));
+    Vec::from_iter(changes).join(", ")
+}
+
+fn upgrade_request(raises: &[Raise]) -> UpdateFeaturesRequest {
+    let updates = raises.iter().map(|raise| {
+        FeatureUpdateKey::default()
+            .with_feature(raise.feature.clone().into())
+            .with_max_version_level(raise.to)
+            .with_upgrade_type(UPGRADE)
+    });
+    let timeout_ms = i32::try_from(REQUEST_TIMEOUT.as_millis()).unwrap_or(i32::MAX);
+    UpdateFeaturesRequest::default()
+        .with_timeout_ms(timeout_ms)
+        .with_feature_updates(updates.collect())
+}
+
+/// The broker's error, if it rejected an update.
 fn rejection(response: &UpdateFeaturesResponse) -> Option<String> {
-    let (code, message) = match response.results.first() {
-        // The request can succeed as a whole while its only update is rejected.
+    // Before Kafka 4, the request can succeed as a whole while one update is rejected.
+    let (code, message) = match response.results.iter().find(|result| result.error_code != 0) {
         Some(result) if response.error_code == 0 => (result.error_code, &result.error_message),
         _ => (response.error_code, &response.error_message),
     };
     let message = message.as_deref().unwrap_or_default();
     (code != 0).then(|| format!("error {code}: {message}"))
-}
-
-fn metadata_levels(response: &ApiVersionsResponse) -> Option<Levels> {
-    let supported = response
-        .supported_features
-        .iter()
-        .find(|feature| feature.name.as_str() == METADATA_VERSION)?;
-    let finalized = response
-        .finalized_features
-        .iter()
-        .find(|feature| feature.name.as_str() == METADATA_VERSION)?;
-    Some(Levels { highest: supported.max_version, now: finalized.max_version_level })
 }
 
 #[cfg(test)]
@@ -104,52 +142,55 @@ mod tests {
         FinalizedFeatureKey, SupportedFeatureKey,
     };
     use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
-    use tokio::io::AsyncReadExt;
-    use tokio::net::TcpListener;
 
     use super::*;
 
-    /// One feature, which supports levels 7 to 29 and is finalized at 27.
-    fn response_with_feature(name: &'static str) -> ApiVersionsResponse {
-        let supported = SupportedFeatureKey::default()
-            .with_name(name.into())
-            .with_min_version(7)
-            .with_max_version(29);
-        let finalized =
-            FinalizedFeatureKey::default().with_name(name.into()).with_max_version_level(27);
-        ApiVersionsResponse::default()
-            .with_supported_features(vec![supported])
-            .with_finalized_features(vec![finalized])
+    /// Takes the name, the finalized level and the highest level of each feature.
+    fn raised(features: &[(&'static str, i16, i16)]) -> Option<String> {
+        let mut response = ApiVersionsResponse::default();
+        for &(name, level, highest) in features {
+            let supported = SupportedFeatureKey::default().with_name(name.into());
+            response.supported_features.push(supported.with_max_version(highest));
+            if level > 0 {
+                let finalized = FinalizedFeatureKey::default().with_name(name.into());
+                response.finalized_features.push(finalized.with_max_version_level(level));
+            }
+        }
+        raises_of(&response).map(|raises| describe(&raises))
     }
 
     #[test]
-    fn only_the_levels_of_metadata_version_are_read() {
-        let levels = metadata_levels(&response_with_feature(METADATA_VERSION));
-        assert_eq!(levels, Some(Levels { highest: 29, now: 27 }));
-        assert_eq!(metadata_levels(&response_with_feature("group.version")), None);
-    }
-
-    #[tokio::test]
-    async fn levels_are_requested_in_a_version_that_kafka_3_7_accepts() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let observer = KafkaObserver::new(&listener.local_addr().unwrap().to_string(), 1);
-        let broker = async {
-            let (mut stream, _) = listener.accept().await.unwrap();
-            let mut header = [0_u8; 8];
-            stream.read_exact(&mut header).await.unwrap();
-            header
-        };
-        let (header, _) = tokio::join!(broker, observer.feature_levels());
-        assert_eq!(header[4..], [0, 18, 0, 3], "ApiVersions v3");
+    fn every_feature_below_its_level_is_raised_even_if_it_is_off() {
+        let features =
+            [("share.version", 0, 2), (METADATA_VERSION, 27, 33), ("group.version", 1, 1)];
+        let expected = "metadata.version from 27 to 33, share.version from 0 to 2";
+        assert_eq!(raised(&features).unwrap(), expected);
+        assert_eq!(raised(&[(METADATA_VERSION, 33, 33)]).unwrap(), "");
+        assert_eq!(raised(&[("group.version", 0, 1)]), None);
     }
 
     #[test]
-    fn a_per_feature_error_is_a_rejection() {
+    fn a_preview_stays_off() {
+        let kafka_4_1 =
+            [(METADATA_VERSION, 25, 27), ("share.version", 0, 1), ("kraft.version", 0, 1)];
+        let expected = "kraft.version from 0 to 1, metadata.version from 25 to 27";
+        assert_eq!(raised(&kafka_4_1).unwrap(), expected);
+        let kafka_4_0 = [
+            (METADATA_VERSION, 21, 25),
+            ("eligible.leader.replicas.version", 0, 1),
+            ("kraft.version", 0, 1),
+        ];
+        assert_eq!(raised(&kafka_4_0).unwrap(), "metadata.version from 21 to 25");
+    }
+
+    #[test]
+    fn an_error_of_any_feature_is_a_rejection() {
         let response = |code: i16| {
             let result = UpdatableFeatureResult::default()
                 .with_error_code(code)
                 .with_error_message(Some("no".into()));
-            UpdateFeaturesResponse::default().with_results(vec![result])
+            let results = vec![UpdatableFeatureResult::default(), result];
+            UpdateFeaturesResponse::default().with_results(results)
         };
         assert_eq!(rejection(&response(0)), None);
         assert_eq!(rejection(&response(95)).unwrap(), "error 95: no");

@@ -433,7 +433,7 @@ impl Broker for KafkaObserver {
                 let text = "Kafka cannot unload or trim by subscription".to_owned();
                 Ok(AdminOutcome { text, holds: false })
             }
-            AdminAction::RaiseFeatures => self.upgrade_metadata_version().await,
+            AdminAction::RaiseFeatures => self.raise_features().await,
             AdminAction::AddPartition => self.add_partition(names.topic(topic)).await,
             AdminAction::DeleteRecords => self.delete_records(names.topic(topic)).await,
             AdminAction::TerminateTopic => Err(broker_error("terminate a topic", "not supported")),
