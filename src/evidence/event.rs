@@ -31,7 +31,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 pub use self::container::ContainerState;
-pub use self::fault::{FaultProbe, FaultStage, FaultStep, ProbeTiming};
+pub use self::fault::{FaultProbe, FaultStage, FaultStep, FollowUp, ProbeTiming};
 pub use self::process::{Exit, Process};
 pub use self::read::{AuditRow, LogEntry, ReadKind, TopicCounts};
 pub(crate) use self::table::Table;

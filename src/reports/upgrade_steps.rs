@@ -41,21 +41,22 @@ pub(super) fn of_service(report: &RunReport) -> Vec<String> {
     let mut listed = Vec::new();
     let mut lines = Vec::new();
     for step in report.cells.iter().flat_map(|cell| &cell.notes.upgrade_steps) {
-        let UpgradeStep { fault, node, before, after, .. } = step;
+        let UpgradeStep { before, after, .. } = step;
         let Some(ServicePause { wait, restarts }) = step.service else { continue };
         // A refused version has no step to measure.
-        if listed.contains(&(fault, node)) || before == after {
+        let is_refused = before == after && step.follow_up.is_none();
+        let title = step.title();
+        if listed.contains(&title) || is_refused {
             continue;
         }
-        listed.push((fault, node));
-        let node = node.as_deref().unwrap_or("the server");
+        listed.push(title.clone());
         let wait = match wait {
             LongestWait::NoEvent => String::from("no event arrived"),
             LongestWait::Ms(ms) => format!("no progress for at most {}", format_seconds(ms)),
             LongestWait::Endless => String::from("no more progress"),
         };
         let restarts = format_count(restarts, "restart");
-        lines.push(format!("{node} from {before} to {after}: {wait}, {restarts} of the service"));
+        lines.push(format!("{title}: {wait}, {restarts} of the service"));
     }
     lines
 }

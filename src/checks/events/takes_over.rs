@@ -42,7 +42,9 @@ impl Check for TakesOverSpec {
             // Brokers restart one at a time, and each restart ends with `Healed`.
             let restarts =
                 stages.split_inclusive(|stage| matches!(stage, FaultStage::Healed { .. }));
-            for restart in restarts {
+            let is_follow_up =
+                |step: &[&FaultStage]| matches!(step.first(), Some(FaultStage::FollowUp { .. }));
+            for restart in restarts.filter(|step| !is_follow_up(step)) {
                 let refusal = restart.iter().find_map(|stage| match stage {
                     FaultStage::Refused { error: reason, .. } => Some(reason),
                     _ => None,

@@ -9,6 +9,7 @@ use super::duration::DurationSpec;
 use super::frame::FrameTrigger;
 use super::restart::ShutdownMode;
 use super::version::Version;
+use crate::evidence::event::FollowUp;
 use crate::names::{ID_PATTERN, ServerKind};
 
 /// Upgrades or rolls back a server on the same data. A cluster is changed one node at a time.
@@ -38,6 +39,9 @@ pub struct SwapSpec {
     /// path.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expects: Option<UpgradeOutcome>,
+    /// The steps that follow the last node, in order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub then: Vec<FollowUp>,
 }
 
 impl SwapSpec {

@@ -1,6 +1,7 @@
 //! Records of a fault: its trigger, its injection and healing, and the state before and after it.
 //! `verdict` decides from them whether the injection is confirmed.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{ContainerState, Exit, Process};
@@ -43,6 +44,16 @@ pub struct FaultStep {
     /// The id of the fault.
     pub fault: String,
     pub stage: FaultStage,
+}
+
+/// A step that follows once every node has the other version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum FollowUp {
+    /// Kafka: permanently raise every feature to the level of the new release.
+    RaiseFeatures,
+    /// Once the services have caught up, stop them with SIGTERM and start them again.
+    RestartServices,
 }
 
 /// What the runner did in one step of a fault, and what it observed.
@@ -123,6 +134,8 @@ pub enum FaultStage {
         #[serde(rename = "said")]
         error: String,
     },
+    /// This step of a `swap` begins. `Healed` ends it, or `Administered` if it fails.
+    FollowUp { step: FollowUp },
     /// The fault was undone. `verified` is whether the broker, proxy or kernel confirmed that, and
     /// `proof` is the observation or the error.
     Healed { proof: String, verified: bool },

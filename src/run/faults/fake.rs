@@ -9,7 +9,8 @@ use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use super::target::{
-    Outcome, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers, Target,
+    Deployment, Outcome, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers,
+    Target,
 };
 use crate::checks::spec::cut::{NetworkFault, ServerRole};
 use crate::checks::spec::restart::ShutdownMode;
@@ -104,6 +105,23 @@ impl FakeUnit {
 
     pub(crate) fn log_call(&self, call: impl Into<String>) {
         self.calls.lock().push(call.into());
+    }
+}
+
+#[async_trait]
+impl Deployment for FakeUnit {
+    fn is_halted(&self) -> bool {
+        false
+    }
+
+    async fn catch_up(&self) -> Result<(), String> {
+        self.calls.lock().push(String::from("catch up"));
+        Ok(())
+    }
+
+    async fn restart_services(&self, _fault: &str) -> Result<Outcome, EnvError> {
+        self.calls.lock().push(String::from("restart services"));
+        Ok(Ok(String::new()))
     }
 }
 

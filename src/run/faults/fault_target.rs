@@ -23,7 +23,7 @@ use crate::run::service::handover;
 use crate::run::service::pipeline::{self, subscriptions};
 use crate::run::service::{redriver, upgrade_traffic};
 use crate::run::unit::context::{LOCAL_POLL_INTERVAL, UnitContext};
-use crate::run::unit::subject;
+use crate::run::unit::{subject, supervisor};
 use crate::run::worker::live::LiveWorker;
 use crate::run::worker::outbox;
 use crate::run::worker::protocol::ToWorker;
@@ -163,16 +163,7 @@ impl Processes for UnitContext {
     }
 
     async fn restart(&self, process: &Process) -> Result<(), EnvError> {
-        let next = Process { worker: process.worker.clone(), incarnation: process.incarnation + 1 };
-        // The lock excludes a restart by the supervisor, and a phase that stops the worker.
-        let supervised = self.progress().supervisor.supervised.lock().await;
-        if !supervised.contains(self.worker_name(process)) {
-            return Ok(());
-        }
-        if self.started_process(&next).is_none() {
-            subject::start_process(self, self.worker_name(process), next.clone()).await?;
-        }
-        drop(supervised);
+        let Some(next) = supervisor::start_successor(self, process).await? else { return Ok(()) };
         // With no work left, the scenario would end before the process is back. After a timeout,
         // the history has no receipt of the restart.
         let is_ready_successor = |worker: &Arc<LiveWorker>| {

@@ -6,20 +6,22 @@ use tokio::sync::Notify;
 use super::Injector;
 use super::downtime::{self, Outage, READY_TIMEOUT, record_version};
 use super::injection::Injection;
-use super::target::{ServerControl, SwapStep, Target};
+use super::target::{Outcome, ServerControl, SwapStep, Target};
+use crate::checks::spec::admin::AdminAction;
 use crate::checks::spec::cut::{NetworkFault, ServerRole};
 pub(crate) use crate::checks::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeSide};
-use crate::evidence::event::{FaultStage, Process};
+use crate::evidence::event::{FaultStage, FollowUp, Process};
 use crate::host::env::EnvError;
 use crate::host::wait;
 use crate::names::pulsar_node::PulsarNode;
+use crate::names::{TopicRole, serialized_name};
 use crate::servers::pool::probe_error::ProbeError;
 
 #[async_trait]
 impl Injector for SwapSpec {
     async fn during_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
         let injection = Injection::new(&self.id, unit);
-        if self.in_phase != phase || !self.reaches_trigger(injection).await {
+        if self.in_phase != phase || unit.is_halted() || !self.reaches_trigger(injection).await {
             return Ok(());
         }
         let path = unit.upgrade_path().ok_or_else(|| {
@@ -44,6 +46,12 @@ impl Injector for SwapSpec {
         // The next read must not find the topic between two owners.
         if let Some(cluster) = unit.cluster() {
             cluster.await_recovery(&unit.names().source).await?;
+        }
+        for step in &self.then {
+            if let Err(reason) = follow_up(injection, *step).await? {
+                injection.record_action(&serialized_name(step), Err(reason));
+                break;
+            }
         }
         Ok(())
     }
@@ -145,6 +153,27 @@ impl SwapSpec {
     }
 }
 
+/// Records the beginning of a step, and its end unless it fails.
+async fn follow_up(injection: Injection<'_>, step: FollowUp) -> Result<Outcome, EnvError> {
+    let unit = injection.unit;
+    let caught_up = if step == FollowUp::RestartServices { unit.catch_up().await } else { Ok(()) };
+    injection.record(FaultStage::FollowUp { step });
+    let outcome = match (step, caught_up) {
+        (_, Err(reason)) => Err(reason),
+        (FollowUp::RestartServices, Ok(())) => unit.restart_services(injection.id).await?,
+        (FollowUp::RaiseFeatures, Ok(())) => {
+            let action = AdminAction::RaiseFeatures;
+            let raised = unit.broker().administer(unit.names(), TopicRole::Source, action).await;
+            // A patch release has nothing to raise.
+            raised.map(|response| response.text).map_err(|error| error.to_string())
+        }
+    };
+    if outcome.is_ok() {
+        injection.record_healing(outcome.clone());
+    }
+    Ok(outcome)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -162,6 +191,7 @@ mod tests {
             at: None,
             down_for: DurationSpec::Ms(1),
             expects: None,
+            then: Vec::new(),
         }
     }
 
@@ -173,6 +203,15 @@ mod tests {
         swap(UpgradeSide::New).during_phase("flow", &unit).await.expect("a receipt");
         let expected = "attest, cut, state, down Stopped, ask, back as 2, probe, heal, attest";
         assert_eq!(unit.calls().join(", "), expected);
+    }
+
+    #[tokio::test]
+    async fn the_services_catch_up_before_their_restart() {
+        let unit = FakeUnit::new(&[], &[]);
+        let spec = SwapSpec { then: vec![FollowUp::RestartServices], ..swap(UpgradeSide::New) };
+        spec.during_phase("flow", &unit).await.expect("a receipt");
+        let calls = unit.calls().join(", ");
+        assert!(calls.ends_with("attest, catch up, restart services"), "{calls}");
     }
 
     #[tokio::test]

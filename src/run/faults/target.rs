@@ -22,7 +22,9 @@ use crate::servers::pool::probe_error::ProbeError;
 use crate::suite::definition::model::Topology;
 
 /// A running unit, as its faults see it.
-pub(crate) trait Target: Processes + Proxy + Servers + Probes + Progress + Requests {
+pub(crate) trait Target:
+    Processes + Deployment + Proxy + Servers + Probes + Progress + Requests
+{
     fn recorder(&self) -> &Recorder;
     fn deadline(&self) -> Deadline;
     fn ack_timeout_ms(&self) -> Option<u64>;
@@ -70,6 +72,17 @@ pub(crate) trait Processes: Send + Sync {
     fn paused_at_barrier(&self, fault: &str) -> Vec<FailpointHit>;
     /// Returns those handlers, and lets later ones pass.
     fn close_barrier(&self, fault: &str) -> Vec<FailpointHit>;
+}
+
+/// Restarts the unit's services as a whole.
+#[async_trait]
+pub(crate) trait Deployment: Send + Sync {
+    /// Whether the unit has ended early, so that further steps would show nothing.
+    fn is_halted(&self) -> bool;
+    /// Waits until the services have handled the messages that the topic holds now.
+    async fn catch_up(&self) -> Result<(), String>;
+    /// Stops every instance, and waits until each service runs again.
+    async fn restart_services(&self, fault: &str) -> Result<Outcome, EnvError>;
 }
 
 /// What a wait observed, or why its condition was not met.

@@ -36,6 +36,7 @@ pub(crate) mod rejection;
 pub(crate) mod request_log;
 pub(crate) mod request_trace;
 pub(crate) mod requests;
+mod restart;
 pub(crate) mod rolling_restart;
 pub(crate) mod schedule;
 mod sequence;

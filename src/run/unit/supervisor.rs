@@ -12,6 +12,7 @@ use crate::checks::completion::limits::RESTART_BACKOFF;
 use crate::checks::completion::rules::start_up;
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, Exit, Process};
+use crate::host::env::EnvError;
 use crate::host::wait;
 use crate::names::{Cause, Role};
 use crate::run::service::log_lines;
@@ -78,6 +79,25 @@ fn restart(context: &Arc<UnitContext>, process: Process, exits: usize) {
         }
         context.supervisor().note_restarted(&process);
     });
+}
+
+/// Starts the next incarnation of a process that a fault has ended, unless that has happened.
+/// Returns `None` if a phase has stopped its worker.
+pub(crate) async fn start_successor(
+    context: &UnitContext,
+    process: &Process,
+) -> Result<Option<Process>, EnvError> {
+    let name = context.worker_name(process);
+    let next = Process { incarnation: process.incarnation + 1, ..process.clone() };
+    // The lock excludes a restart after an exit, and a phase that stops the worker.
+    let supervised = context.supervisor().supervised.lock().await;
+    if !supervised.contains(name) {
+        return Ok(None);
+    }
+    if context.started_process(&next).is_none() {
+        subject::start_process(context, name, next.clone()).await?;
+    }
+    Ok(Some(next))
 }
 
 /// Records a decision that ends a wait. During a long wait, the unit gives up its job slot.

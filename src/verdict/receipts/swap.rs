@@ -3,7 +3,7 @@
 
 use std::ops::RangeInclusive;
 
-use super::{Receipt, Stages, Unconfirmed, frame, restart, trigger};
+use super::{Receipt, Stages, Unconfirmed, admin, frame, restart, trigger};
 use crate::checks::events::outages::{
     ClientSuccess, OutageMetrics, client_successes, measure_outages_in,
 };
@@ -13,8 +13,8 @@ use crate::checks::spec::FaultSpec;
 use crate::checks::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome};
 use crate::checks::{Scope, format_count};
 use crate::evidence::History;
-use crate::evidence::event::{ContainerState, FaultStage};
-use crate::names::ServerKind;
+use crate::evidence::event::{ContainerState, Event, FaultStage, FollowUp};
+use crate::names::{ServerKind, serialized_name};
 use crate::suite::definition::server_pin;
 
 pub(super) fn confirm(
@@ -51,17 +51,72 @@ pub(super) fn confirm(
         let pauses = step.describe_pauses().map(|text| format!(" ({text})")).unwrap_or_default();
         receipts.push(format!("{node}{receipt}{pauses}"));
     }
-    Ok(format!("{}, while {occasion}", receipts.join("; then ")))
+    let mut receipt = format!("{}, while {occasion}", receipts.join("; then "));
+    let mut follow_ups = follow_ups(stages);
+    for step in &spec.then {
+        let name = serialized_name(step);
+        let (stages, result) = follow_ups.next().ok_or_else(|| missing!("{name} never began"))?;
+        if !result.has_succeeded {
+            return Err(Unconfirmed::Failed(format!("{name} failed: {}", result.detail)));
+        }
+        if !is_followed_by_work(stages, history) {
+            return Err(missing!("no event was delivered after {name}"));
+        }
+        receipt.push_str(&format!("; then {name}: {}", result.detail));
+    }
+    Ok(receipt)
 }
 
-/// Each container's change ends with `Healed`.
-fn by_container<'s, 'a>(stages: &'s Stages<'a>) -> impl Iterator<Item = &'s Stages<'a>> {
+/// Each step that is completed ends with `Healed`.
+fn by_step<'s, 'a>(stages: &'s Stages<'a>) -> impl Iterator<Item = &'s Stages<'a>> {
     stages.split_inclusive(|(_, stage)| matches!(stage, FaultStage::Healed { .. }))
 }
 
-/// The completed steps of a unit's upgrades and rollbacks, in order.
+fn by_container<'s, 'a>(stages: &'s Stages<'a>) -> impl Iterator<Item = &'s Stages<'a>> {
+    by_step(stages).filter(|step| FollowUpResult::from_stages(step).is_none())
+}
+
+fn follow_ups<'s, 'a>(
+    stages: &'s Stages<'a>,
+) -> impl Iterator<Item = (&'s Stages<'a>, FollowUpResult)> {
+    by_step(stages).filter_map(|step| Some((step, FollowUpResult::from_stages(step)?)))
+}
+
+/// Whether a consumer, if there is one, got an event after the step. A restart counts from the last
+/// exit, because the new instances work before the runner sees that they are ready.
+fn is_followed_by_work(step: &Stages<'_>, history: &History) -> bool {
+    let last_exit = step.iter().rfind(|(_, stage)| matches!(stage, FaultStage::Killed { .. }));
+    let step_seq = last_exit.or(step.last()).map_or(0, |(seq, _)| *seq);
+    let mut records = history.records().iter();
+    let last_delivery = records.rfind(|record| matches!(record.event, Event::Delivered { .. }));
+    last_delivery.is_none_or(|delivery| delivery.seq > step_seq)
+}
+
+/// A step after the last node of a `swap`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct FollowUpResult {
+    pub(crate) step: FollowUp,
+    pub(crate) has_succeeded: bool,
+    /// The raised features, the restarted services, or why the step failed.
+    pub(crate) detail: String,
+}
+
+impl FollowUpResult {
+    /// `None` if the stages are those of a container.
+    fn from_stages(stages: &Stages<'_>) -> Option<Self> {
+        let &(_, &FaultStage::FollowUp { step }) = stages.first()? else { return None };
+        let (has_succeeded, detail) = match (stages.last()?.1, admin::find_action(stages)) {
+            (FaultStage::Healed { proof, verified }, _) => (*verified, proof.as_str()),
+            (_, Some((_, reason, _))) => (false, reason),
+            (_, None) => (false, "it was interrupted"),
+        };
+        Some(Self { step, has_succeeded, detail: detail.to_owned() })
+    }
+}
+
+/// The steps of a unit's upgrades and rollbacks, in order.
 pub(in crate::verdict) fn upgrade_steps(history: &History, scope: &Scope) -> Vec<UpgradeStep> {
-    let mut steps = Vec::new();
+    let mut steps: Vec<UpgradeStep> = Vec::new();
     let mut starts = Vec::new();
     for fault in &scope.faults {
         let FaultSpec::Swap(spec) = fault else { continue };
@@ -72,6 +127,20 @@ pub(in crate::verdict) fn upgrade_steps(history: &History, scope: &Scope) -> Vec
             starts.push(*change.records.start());
             steps.push(change.measure(spec, history, &successes));
         }
+        let version = steps.last().map(|step| step.after.clone()).unwrap_or_default();
+        for (stages, result) in follow_ups(&stages) {
+            let records = stages[0].0..=stages[stages.len() - 1].0;
+            starts.push(*records.start());
+            steps.push(UpgradeStep {
+                fault: spec.id.clone(),
+                node: None,
+                before: version.clone(),
+                after: version.clone(),
+                follow_up: Some(result),
+                pauses: measure_outages_in(records, history, &successes),
+                service: None,
+            });
+        }
     }
     // A step's effects on a service last until the next one starts.
     let ends = starts.iter().skip(1).copied().chain([u64::MAX]);
@@ -81,7 +150,8 @@ pub(in crate::verdict) fn upgrade_steps(history: &History, scope: &Scope) -> Vec
     steps
 }
 
-/// One container's change of version, and the downtime that the clients saw.
+/// One container's change of version or a step that follows the last, and
+/// the downtime that the clients saw.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct UpgradeStep {
     pub(crate) fault: String,
@@ -89,12 +159,24 @@ pub(crate) struct UpgradeStep {
     pub(crate) node: Option<String>,
     pub(crate) before: String,
     pub(crate) after: String,
+    /// Set if no container is replaced. Both versions are then the one that runs.
+    pub(crate) follow_up: Option<FollowUpResult>,
     pub(crate) pauses: OutageMetrics,
     /// Set if the runner has spread a service's events over the steps.
     pub(crate) service: Option<ServicePause>,
 }
 
 impl UpgradeStep {
+    /// Such as `broker 2 from 4.3.1 to 4.4.0`.
+    pub(crate) fn title(&self) -> String {
+        let Self { node, before, after, .. } = self;
+        match self.follow_up.as_ref().map(|result| result.step) {
+            Some(FollowUp::RaiseFeatures) => format!("features raised to those of {after}"),
+            Some(FollowUp::RestartServices) => format!("service restarted on {after}"),
+            None => format!("{} from {before} to {after}", node.as_deref().unwrap_or("the server")),
+        }
+    }
+
     /// `None` if no client was running.
     pub(crate) fn describe_pauses(&self) -> Option<String> {
         let OutageMetrics { unconfirmed_ms, undelivered_ms, .. } = self.pauses;
@@ -170,6 +252,7 @@ impl<'a> VersionChange<'a> {
             node,
             before: self.before.to_owned(),
             after: self.after.to_owned(),
+            follow_up: None,
             pauses: measure_outages_in(self.records.clone(), history, successes),
             service: None,
         }

@@ -14,7 +14,7 @@ use crate::evidence::event::{
     CallResult, Event, Exit, FailpointHit, FaultProbe, FaultStage, ObservedFrame, ProbeTiming,
     Process, SettleStep,
 };
-use crate::names::{CallOutcome, Failpoint, Operation, Role};
+use crate::names::{CallOutcome, Failpoint, Operation, Role, serialized_name};
 
 const BROKER: &str = "broker";
 const DATABASE: &str = "database";
@@ -350,6 +350,7 @@ fn describe_stage(stage: &FaultStage) -> String {
             format!("the {} server is back after {down_ms} ms", now.server)
         }
         FaultStage::Attested { version, .. } => format!("the server version is {version}"),
+        FaultStage::FollowUp { step } => format!("{} begins", serialized_name(step)),
         FaultStage::Restored { bytes } => format!("restored from a dump of {bytes} bytes"),
         FaultStage::Refused { pin, error: message, .. } => {
             format!("{pin} rejected the data: {message}")

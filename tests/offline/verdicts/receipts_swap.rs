@@ -87,6 +87,7 @@ fn judge_swap(
         at: frame_trigger,
         down_for: DurationSpec::Ms(50),
         expects: None,
+        then: Vec::new(),
     });
     let path = ServerUpgradePath {
         server: ServerKind::Kafka,

@@ -13,6 +13,7 @@ use crate::checks::spec::frame::FrameTrigger;
 use crate::checks::spec::restart::{RestartSpec, RestartTarget, ShutdownMode, Takedown};
 use crate::checks::spec::swap::{SwapSpec, UpgradeSide};
 use crate::commands::generated::scenario::{FLOW, Scenario};
+use crate::evidence::event::FollowUp;
 use crate::names::interaction::{Dependency, Operation};
 use crate::names::{BrokerKind, ServerKind};
 
@@ -68,12 +69,20 @@ impl Scenarios<'_> {
         Some(self.at_frame(&step.interaction.worker, frame, event))
     }
 
+    /// A restart can cure a stall, so the first scenario has none. The rollback needs the features
+    /// as they were.
     pub(super) fn for_server_upgrade(&self, server: ServerKind) -> Vec<Candidate> {
-        let upgrade = [UpgradeSide::New];
+        let mut last_steps = Vec::new();
+        if server == ServerKind::Kafka {
+            last_steps.push(FollowUp::RaiseFeatures);
+        }
+        let upgrade = [(UpgradeSide::New, last_steps.clone())];
         let title = "The server is upgraded while events arrive";
         let mut scenarios = vec![self.with_swaps("upgrade-server", title, server, &upgrade)];
 
         let title = "The service is killed in the middle of the upgrade";
+        last_steps.push(FollowUp::RestartServices);
+        let upgrade = [(UpgradeSide::New, last_steps)];
         let mut killed = self.with_swaps("upgrade-server-killed", title, server, &upgrade);
         if let Some(crash) = self.crash(killed.workload.events, true) {
             killed.faults.push(FaultSpec::Interaction(crash));
@@ -82,6 +91,7 @@ impl Scenarios<'_> {
         if server != ServerKind::Postgres {
             let title = "The server is upgraded and rolled back while events arrive";
             let sides = [UpgradeSide::New, UpgradeSide::Old];
+            let sides = sides.map(|side| (side, vec![FollowUp::RestartServices]));
             scenarios.push(self.with_swaps("upgrade-server-rollback", title, server, &sides));
         }
         scenarios.into_iter().map(Candidate::quick).collect()
@@ -93,7 +103,7 @@ impl Scenarios<'_> {
         id: &str,
         title: &str,
         server: ServerKind,
-        sides: &[UpgradeSide],
+        sides: &[(UpgradeSide, Vec<FollowUp>)],
     ) -> Scenario {
         let mut scenario = self.upgrade_workload(self.without_fault(id, title));
         let mut target = ServerRole::Database;
@@ -104,7 +114,7 @@ impl Scenarios<'_> {
             target = ServerRole::Broker;
             scenario.topology.nodes = self.service.nodes;
         }
-        for side in sides {
+        for (side, follow_ups) in sides {
             scenario.faults.push(FaultSpec::Swap(SwapSpec {
                 id: String::from(if side.is_new() { "upgrade" } else { "rollback" }),
                 target,
@@ -114,6 +124,7 @@ impl Scenarios<'_> {
                 at: at.take(),
                 down_for: DurationSpec::Ms(1000),
                 expects: None,
+                then: follow_ups.clone(),
             }));
             if let Some(limits) = &mut scenario.limits {
                 let longer_s = limits.deadline_s + scenario.topology.nodes * STEP_SECONDS;
@@ -151,10 +162,6 @@ impl Scenarios<'_> {
             (
                 has_few_events || !service.can_hold_back,
                 "traffic in every step (needs one --message and the default producer)",
-            ),
-            (
-                server == ServerKind::Kafka,
-                "raising metadata.version, after which there is no rollback",
             ),
             (server == ServerKind::Pulsar && service.nodes > 1, "an upgrade of ZooKeeper"),
             (

@@ -18,11 +18,14 @@ use crate::checks::spec::stall::StallSpec;
 use crate::checks::spec::swap::{SwapSpec, UpgradeSide};
 use crate::checks::spec::withhold::{WithheldResource, WithholdSpec};
 use crate::checks::spec::{EventRef, FailpointTrigger, FaultSpec};
+use crate::evidence::event::FollowUp;
 use crate::names::{BrokerKind, Failpoint, Role, ServerKind, TopicRole, serialized_name};
 use crate::suite::definition::model::{ResourcePresence, WorkerSpec};
 use crate::suite::loading::source::YamlPath;
 use crate::suite::validation::rule::Rule;
 use crate::suite::validation::validator::Validator;
+
+const NO_FEATURES: &str = "Pulsar has no feature levels to raise";
 
 pub(super) fn validate(validator: &mut Validator) {
     let mut ids = BTreeSet::new();
@@ -300,6 +303,9 @@ fn validate_swap(validator: &mut Validator, route: &YamlPath, spec: &SwapSpec) {
             "`to: old` is not supported for the database: PostgreSQL can only be upgraded";
         validator.report_with_help(Rule::OutOfBounds, &route.key("to"), message, "use `to: new`");
     }
+    if spec.then.contains(&FollowUp::RaiseFeatures) {
+        reject_broker(validator, &route.key("then"), BrokerKind::Pulsar, NO_FEATURES);
+    }
     require_nonzero_time(validator, route, "down_for", spec.down_for);
     if spec.how == ShutdownMode::Paused {
         let message = "`swap` does not support `how: paused`: the old server must exit before the \
@@ -323,9 +329,7 @@ fn validate_admin(validator: &mut Validator, route: &YamlPath, spec: &AdminSpec)
             BrokerKind::Kafka,
             "Kafka cannot unload a topic, and its retention does not depend on consumers",
         )),
-        AdminAction::RaiseFeatures => {
-            Some((BrokerKind::Pulsar, "Pulsar has no feature levels to raise"))
-        }
+        AdminAction::RaiseFeatures => Some((BrokerKind::Pulsar, NO_FEATURES)),
         AdminAction::Compact if !topology.is_compacted() => Some((
             BrokerKind::Kafka,
             "Kafka compaction requires the topic setting `cleanup.policy: compact`",

@@ -27,6 +27,7 @@ fn upgrade_scope(expected: UpgradeOutcome) -> Scope {
         at: None,
         down_for: DurationSpec::Ms(1),
         expects: None,
+        then: Vec::new(),
     };
     let path = ServerUpgradePath {
         server: ServerKind::Kafka,
