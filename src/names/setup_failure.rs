@@ -13,6 +13,8 @@ pub enum SetupFailure {
     ClientFetch,
     /// The check at the start only warns about this ACL, because few scenarios need it.
     TransactionDenied,
+    /// A server exited with an error that names one of its settings.
+    RejectedSetting,
 }
 
 impl SetupFailure {

@@ -12,7 +12,7 @@ use crate::checks::spec::FaultSpec;
 use crate::checks::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome};
 use crate::checks::{Check, Finding, Named, Scope};
 use crate::evidence::History;
-use crate::evidence::event::FaultStage;
+use crate::evidence::event::{Event, FaultStage};
 use crate::names::EvidenceSource;
 
 /// Requires each version to accept another version's data, or to reject it if the upgrade path
@@ -56,6 +56,9 @@ impl Check for TakesOverSpec {
                     (None, _) if !is_ready => {
                         tally.mark_check_undecided(format!("{version} never became ready"))
                     }
+                    (Some(reason), _) if rejects_settings(history, version) => {
+                        tally.fail_check(format!("{version} does not start: {reason}"));
+                    }
                     (Some(reason), UpgradeOutcome::Refuses) => {
                         rejected += 1;
                         caveats.extend(refusal_caveat(path, swap, reason));
@@ -78,6 +81,12 @@ impl Check for TakesOverSpec {
         caveats.into_iter().for_each(|caveat| finding.add_caveat(caveat));
         finding
     }
+}
+
+/// Such a version has not examined the data.
+fn rejects_settings(history: &History, version: &str) -> bool {
+    let mut events = history.global_events();
+    events.any(|event| matches!(event, Event::RejectedSettings { pin, .. } if pin == version))
 }
 
 /// `None` if the scenario itself asks for the refusal, and so says that in its title.

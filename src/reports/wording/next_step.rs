@@ -59,6 +59,9 @@ fn next_step_for_setup(failure: SetupFailure) -> &'static str {
         SetupFailure::TransactionDenied => {
             "grant Write on transactional ids with the cluster file's `prefix` (`ap-` by default)"
         }
+        SetupFailure::RejectedSetting => {
+            "correct or remove that setting in the file of --server-config, or in the scenario"
+        }
         SetupFailure::ClientFetch => {
             "pin a published version of the client, and check that your package mirror serves it"
         }

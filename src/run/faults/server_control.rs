@@ -79,6 +79,10 @@ impl ServerControl for Node {
 
     async fn attested(&self) -> Result<Attestation, EnvError> {
         let attested = self.attest().await?;
+        // An upgrade ends this version before the final reads. The report says if none responded.
+        if let Err(error) = self.learn_settings().await {
+            tracing::debug!(%error, "cannot read the broker's settings");
+        }
         Ok(Attestation { artifact: self.append_image_digest(attested.artifact), ..attested })
     }
 
@@ -106,14 +110,6 @@ impl ServerControl for Node {
             tracing::warn!(
                 "a server was not ready {seconds} s after a fault: raise {BOOT_DEADLINE}"
             );
-        }
-        // A rollback ends this version before the final reads, which report a missing answer. In a
-        // Pulsar cluster, a broker of the other version could respond now.
-        if outcome.is_ok()
-            && self.pulsar_cluster().is_none()
-            && let Err(error) = self.learn_unknown_settings().await
-        {
-            tracing::debug!(%error, "cannot read the broker's settings");
         }
         outcome
     }

@@ -230,9 +230,10 @@ pub(crate) async fn inspect_servers(context: &UnitContext) {
         inspect_node(&context.recorder, node, report).await;
     }
     // The report says so if no unit has this record.
-    if let Err(error) = context.server.first_node().record_unknown_settings(&context.recorder).await
-    {
-        tracing::warn!(%error, "cannot read the broker's settings");
+    for node in &context.server.nodes {
+        if let Err(error) = node.record_settings(&context.recorder).await {
+            tracing::warn!(%error, "cannot read the broker's settings");
+        }
     }
 }
 

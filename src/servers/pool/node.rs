@@ -1,16 +1,17 @@
 //! Runs one node of a server: its container, the proxy in front of it, and the runner's own client.
 
+mod settings;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use self::settings::{LearnedSettings, Rejection};
 use super::custom_image::probe_version;
 use super::probe_error::ProbeError;
 use super::{BootSetup, NO_ADDRESSES, broker_kind, interrupted, server_spec};
-use crate::evidence::Recorder;
-use crate::evidence::event::Event;
 use crate::host::containers::engine::{ContainerStartError, ServerContainer};
 use crate::host::containers::image::ResolvedImage;
 use crate::host::containers::spec::{ClusterMember, ServerAddresses, ServerSpec};
@@ -19,10 +20,10 @@ use crate::host::env::health::{cpu_count, load_1m};
 use crate::host::env::settings::DEFAULT_BOOT_DEADLINE;
 use crate::host::wait::{self, Deadline, PollOutcome};
 use crate::names::pulsar_node::{NodeRole, PulsarNode};
+use crate::names::setup_failure::SetupFailure;
 use crate::names::{BrokerKind, EvidenceSource};
 use crate::plan::ServerKey;
 use crate::servers::brokers::external::ClusterSession;
-use crate::servers::brokers::kafka::known_settings;
 use crate::servers::brokers::kafka::leadership::Leadership;
 use crate::servers::brokers::pulsar::PulsarObserver;
 use crate::servers::brokers::pulsar::cluster::{PulsarCluster, jar};
@@ -45,8 +46,7 @@ pub(crate) struct Node {
     containers: Arc<Mutex<Vec<Arc<ServerContainer>>>>,
     /// Held until the container of another version is in `containers`.
     replacing: Arc<tokio::sync::Mutex<()>>,
-    /// By pin, the keys of the user's configuration file that a version does not have.
-    unknown_settings: Mutex<BTreeMap<String, Vec<String>>>,
+    settings: Mutex<LearnedSettings>,
     /// The proxy through which workers connect.
     pub link: TcpProxy,
     /// The runner's own client, which bypasses the proxy.
@@ -145,7 +145,7 @@ impl Node {
                     return Ok(Self {
                         containers: Arc::new(Mutex::new(vec![Arc::new(container)])),
                         replacing: Arc::default(),
-                        unknown_settings: Mutex::default(),
+                        settings: Mutex::default(),
                         link,
                         port: client,
                         config: NodeConfig {
@@ -188,7 +188,7 @@ impl Node {
         Ok(Self {
             containers: Arc::default(),
             replacing: Arc::default(),
-            unknown_settings: Mutex::default(),
+            settings: Mutex::default(),
             link,
             port,
             config,
@@ -209,36 +209,6 @@ impl Node {
             BrokerKind::Kafka => self.session.is_none().then_some(Leadership { bootstrap }),
             BrokerKind::Pulsar => None,
         }
-    }
-
-    /// Learns which keys of the user's configuration file the running version does not have.
-    pub(crate) async fn learn_unknown_settings(&self) -> Result<(), EnvError> {
-        let Some(container) = self.containers().pop() else { return Ok(()) };
-        let pin = container.spec().pin.clone();
-        let Some(config) = self.config.key.configs.get(&pin) else { return Ok(()) };
-        if self.unknown_settings.lock().contains_key(&pin) {
-            return Ok(());
-        }
-        let known = match self.leadership() {
-            Some(kafka) => known_settings::read(&kafka.bootstrap).await.map_err(|e| e.to_string()),
-            None => self.pulsar_admin()?.known_settings().await.map_err(|e| e.to_string()),
-        };
-        let known = known.map_err(|error| EnvError::new("settings", error))?;
-        let keys = config.keys().filter(|key| !known.contains(*key)).cloned().collect();
-        self.unknown_settings.lock().insert(pin, keys);
-        Ok(())
-    }
-
-    /// Records that for the running version, and for one that a rollback has replaced.
-    pub(crate) async fn record_unknown_settings(
-        &self,
-        recorder: &Recorder,
-    ) -> Result<(), EnvError> {
-        let outcome = self.learn_unknown_settings().await;
-        for (pin, keys) in self.unknown_settings.lock().clone() {
-            recorder.record(Event::UnknownSettings { pin, keys });
-        }
-        outcome
     }
 
     pub(crate) fn boot_deadline(&self) -> Duration {
@@ -351,6 +321,7 @@ impl Node {
             }
         })
         .await;
+        let has_exited = matches!(outcome, Ok(Err(_)));
         let reason = match outcome {
             Ok(Ok(())) => return Ok(()),
             Ok(Err(exit)) => exit,
@@ -360,6 +331,12 @@ impl Node {
         if let Ok(Some(line)) = container.disk_full_line().await {
             let detail = format!("{reason}; the server ran out of disk space: {line}");
             return Err(EnvError::new(context, detail));
+        }
+        if has_exited && let Some(Rejection { keys, line }) = self.find_rejection(&container).await
+        {
+            let detail = format!("it rejects the setting `{}`: {line}", keys.join("` or `"));
+            let error = EnvError::new(context, detail);
+            return Err(error.with_setup_failure(SetupFailure::RejectedSetting));
         }
         let tail = container.log_tail(12).await;
         Err(EnvError::new(context, format!("{reason}; last log lines: {tail}")))

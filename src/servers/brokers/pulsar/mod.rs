@@ -140,13 +140,11 @@ impl PulsarObserver {
         response.require_success("pass the health check")
     }
 
-    /// The keys of the broker's settings in its version. Those of a bookie are not among them.
-    pub(crate) async fn known_settings(&self) -> Result<BTreeSet<String>, BrokerError> {
+    /// The effective value of each of the broker's settings, which can be a secret.
+    pub(crate) async fn runtime_settings(&self) -> Result<BTreeMap<String, String>, BrokerError> {
         let path = ["brokers", "configuration", "runtime"];
-        let settings: Option<BTreeMap<String, serde_json::Value>> =
-            self.admin.get(&path, &[]).await?;
-        let settings = settings.ok_or_else(|| broker_error("read the settings", &"not found"))?;
-        Ok(settings.into_keys().collect())
+        let settings = self.admin.get(&path, &[]).await?;
+        settings.ok_or_else(|| broker_error("read the settings", &"not found"))
     }
 
     async fn request_version(&self) -> Result<AdminResponse, BrokerError> {
