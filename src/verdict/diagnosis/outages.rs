@@ -143,7 +143,8 @@ mod tests {
         assert_eq!(causes(65_000, &[]), [Some(CauseKind::NeverReconnects), None]);
         assert_eq!(causes(10_000, &[]), [None, None]);
         let resumed = json!({"interacted": {"interaction": publish(), "requests": 8,
-            "has_ids": true, "requests_by_event": {}, "first_times_us": [], "last_us": END_US + 1}});
+            "has_ids": true, "requests_by_event": {}, "first_times_us": [],
+            "last_us": END_US + 1}});
         assert_eq!(causes(65_000, &[resumed]), [None, None]);
     }
 

@@ -19,8 +19,8 @@ const LATER_EVENTS: u32 = 2;
 const TRIGGERS: [Operation; 3] = [Operation::Publish, Operation::Acknowledge, Operation::Deliver];
 
 impl Scenarios<'_> {
-    /// The outage mostly waits, so it starts first. The move gets the cluster slot that the upgrades
-    /// leave free at their end.
+    /// The outage mostly waits, so it starts first. The move comes last, when the upgrades leave
+    /// room for another cluster.
     pub(super) fn around_upgrade(&self, server: ServerKind) -> Vec<Candidate> {
         let mut candidates = self.for_server_upgrade(server);
         if server != ServerKind::Postgres {
@@ -32,7 +32,7 @@ impl Scenarios<'_> {
 
     /// The unit's proxy refuses the connections, so it shares the broker of the fault-free runs.
     pub(super) fn long_outage(&self) -> Option<Candidate> {
-        let seconds = self.service.outage_s.max(LONG_OUTAGE_S);
+        let seconds = u32::from(self.service.outage_s).max(LONG_OUTAGE_S);
         let outage = InteractionFault {
             error: Some(RequestError::Disconnect),
             lasts: Some(DurationSpec::Ms(u64::from(seconds) * 1000)),
