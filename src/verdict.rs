@@ -50,6 +50,7 @@ pub(crate) mod script;
 mod self_reports;
 pub(crate) mod series;
 mod server_config;
+pub(crate) mod server_versions;
 pub(crate) mod setting_changes;
 mod slowness;
 pub(crate) mod state;

@@ -356,6 +356,7 @@ fn cell_without_units(
         crash_point: None,
         trial: Trial::New,
         compares_findings: false,
+        on_new_version: None,
     }
 }
 

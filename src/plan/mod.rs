@@ -219,6 +219,9 @@ pub struct Cell {
     /// the scenarios that differ only in their findings, so only its outcomes are compared.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub compares_findings: bool,
+    /// Under `try --upgrade`, the first serial run on the new version, if `baseline` has failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub on_new_version: Option<String>,
 }
 
 /// A point in the traffic between a worker and its servers while it handles one event.

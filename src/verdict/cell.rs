@@ -12,7 +12,7 @@ use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
 use super::validity::EvidenceProblem;
 use super::{
     CellReport, ControlReport, EventAnomalies, ExpectationReport, HistoryRef, RateReport,
-    RunRecord, chaos, fault_free, questions, server_config, state, sweep_coverage,
+    RunRecord, chaos, fault_free, questions, server_config, server_versions, state, sweep_coverage,
 };
 use crate::checks::{Finding, format_count};
 use crate::evidence::History;
@@ -194,7 +194,10 @@ fn decide(
         let reason = format!("requires {}: {}", lack.capability, lack.reason);
         return Ok(Verdict::new(Outcome::Unsupported, reason));
     }
-    if let Some((_, reason)) = fault_free::failed_run(cell, units) {
+    let fault_free_failure = || fault_free::failed_run(cell, units).map(|(_, reason)| reason);
+    if let Some(reason) =
+        server_versions::needs_new_version(cell, units).or_else(fault_free_failure)
+    {
         return Ok(Verdict::new(Outcome::Fail, reason));
     }
     let repetitions = Repetitions::new(cell, units);

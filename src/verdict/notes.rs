@@ -38,6 +38,8 @@ pub(crate) struct CellNotes {
     /// The findings and risks that only the new version has, if the outcomes do not differ.
     pub(crate) only_new: Option<String>,
     pub(crate) upgrade_steps: Vec<UpgradeStep>,
+    /// Under `try --upgrade`, only the new version of the server can run the service.
+    pub(crate) needs_new_version: bool,
     /// The entries that would accept its known failures.
     pub(crate) acceptances: Vec<Acceptance>,
     /// One for each version of the broker that got a configuration file of the user's.
@@ -62,6 +64,7 @@ impl CellNotes {
             nearest_fault: failed_subject.and_then(|unit| unit.details.nearest_fault.clone()),
             caveats: caveats.cloned().collect(),
             questions: super::questions::of_cell(cell, units),
+            needs_new_version: super::server_versions::needs_new_version(cell, units).is_some(),
             refusals: Refusals::of(cell, units, outcome),
             upgrade_steps: subject
                 .map(|unit| unit.details.upgrade_steps.clone())

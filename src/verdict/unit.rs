@@ -10,6 +10,7 @@ use super::metrics::{self, EventCounters};
 use super::notices::UnitNotice;
 use super::receipts::swap::{UpgradeStep, upgrade_steps};
 use super::run_report::RunEvidence;
+use super::server_versions::FailedStart;
 use super::timeline::{Timeline, build_timeline};
 use super::unfired::UnfiredFault;
 use super::validity::EvidenceProblem;
@@ -157,6 +158,7 @@ impl<'a> JudgedUnit<'a> {
         let quiet_ms = unfinished.as_ref().map(|work| work.quiet_ms);
         judged.allow_for_slowness(history, run.host.cpus, unfinished, &facts.counters.anomalies);
         judged.look_for_hang(history, run.host.cpus, quiet_ms, &facts.counters);
+        judged.blame_failed_start(history);
 
         let mut counts = metrics::reported_counts(history, &facts.counters, &judged.findings);
         let unpublished =
@@ -276,6 +278,13 @@ impl<'a> JudgedUnit<'a> {
                 self.hang = Some(description);
             }
         }
+    }
+
+    fn blame_failed_start(&mut self, history: &History) {
+        let Some(failure) = FailedStart::find(history.global_events()) else { return };
+        self.problems.retain(|problem| !FailedStart::explains(problem));
+        let (state, reason) = (WorkState::CrashLoop, failure.describe());
+        self.stalled = Some(UnfinishedWork { events: BTreeSet::new(), state, reason, quiet_ms: 0 });
     }
 
     /// The failed findings, without `links_only`, which is about the evidence and not a guarantee.

@@ -12,6 +12,7 @@ use super::error::PlanError;
 use super::last_failed::LastFailed;
 use super::long_run::LongRun;
 use super::matrix::names::{self, POISON_PREFIX, RECOVERY_PREFIX, REDRIVE_PREFIX, START_UP_PREFIX};
+use super::new_version::{NewVersionRuns, Next};
 use super::scenarios::{MALFORMED, MISSING_DLQ, PLAIN_REDRIVE};
 use super::selection::{Choice, Entry, full_names};
 use super::{ServiceTest, follow_ups};
@@ -61,6 +62,8 @@ pub(super) struct Exploration {
     pub checkout_reader: Option<CheckoutReader>,
     /// Whether the checkouts differ in nothing but their dependency files.
     pub is_only_bump: bool,
+    /// Set while they run.
+    new_version_runs: Option<NewVersionRuns>,
     poison_unit: Option<Unit>,
     redrive_unit: Option<Unit>,
     malformed_unit: Option<Unit>,
@@ -154,6 +157,7 @@ impl Exploration {
             stoppable_scenarios: Vec::new(),
             step: Step::default(),
             overdue_at: None,
+            new_version_runs: None,
             poison_unit,
             redrive_unit,
             behaviour: None,
@@ -202,6 +206,9 @@ impl Exploration {
             return Ok(self.plan_crashes(finished)?.or_else(|| self.plan_witnesses(finished)));
         }
         self.stoppable_scenarios.clear();
+        if let Some(runs) = self.new_version_runs.take() {
+            return self.plan_after_new_version(runs, finished);
+        }
         let service = &mut self.test.service;
         let has_new_names = match self.stage {
             Stage::FaultFree => self.discovery.after_fault_free_runs(finished, service)?,
@@ -216,6 +223,13 @@ impl Exploration {
         if let Some(plan) = self.complete_stage(finished) {
             return Ok(Some(plan));
         }
+        if matches!(self.stage, Stage::FaultFree)
+            && let Some(mut runs) = NewVersionRuns::after_failure(&self.test, finished)
+        {
+            let plan = runs.plan_runs(finished)?;
+            self.new_version_runs = Some(runs);
+            return Ok(Some(plan));
+        }
         let (next, plan) = match self.stage {
             Stage::FaultFree => (Stage::Roles, self.plan_roles(finished)),
             Stage::Roles => (Stage::Matrix, self.plan_matrix(finished)?),
@@ -225,6 +239,22 @@ impl Exploration {
         };
         self.stage = next;
         Ok(plan)
+    }
+
+    fn plan_after_new_version(
+        &mut self,
+        mut runs: NewVersionRuns,
+        finished: &FinishedStages,
+    ) -> Result<Option<Plan>, PlanError> {
+        match runs.plan_next(finished)? {
+            Next::NewVersion(plan) => {
+                self.new_version_runs = Some(runs);
+                Ok(Some(plan))
+            }
+            Next::OldVersion(plan) => Ok(Some(plan)),
+            // The stage ends as it would have without those runs.
+            Next::End => self.plan_next(finished),
+        }
     }
 
     /// Adds the crashes in the traffic that the service has survived to the running matrix, which

@@ -19,6 +19,7 @@ mod impact;
 mod last_failed;
 mod long_run;
 mod matrix;
+mod new_version;
 mod pipeline;
 pub(crate) mod samples;
 mod scenarios;

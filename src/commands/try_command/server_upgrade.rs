@@ -75,6 +75,16 @@ impl ServiceTest {
         Ok(())
     }
 
+    /// The same test, with fault-free runs on the version that the upgrade leads to.
+    pub(super) fn on_new_version(&self) -> Option<Self> {
+        let mut test = self.clone();
+        let ServerUpgrade { server, to, .. } = self.service.upgrade.as_ref()?;
+        let prefix = format!("{server}=");
+        test.workspace.pins.retain(|pin| !pin.starts_with(&prefix));
+        test.workspace.pins.push(format!("{prefix}{to}"));
+        Some(test)
+    }
+
     fn saved_pin(&self, server: ServerKind) -> Option<String> {
         let loaded = suite::load_texts(&[("pins.yaml", &self.workspace.pins_text().ok()?)]);
         let sets = &loaded.pins.first()?.file.sets;

@@ -8,6 +8,9 @@ use crate::checks::format_ids;
 use crate::verdict::diagnosis::{Blame, BlameReason, CauseKind, Diagnosis, Symptom};
 
 pub(crate) fn headline(diagnosis: &Diagnosis) -> String {
+    if diagnosis.cause.as_ref().is_some_and(|cause| cause.kind == CauseKind::NeedsNewVersion) {
+        return String::from("only the new version of the server can run the service");
+    }
     let condition = if diagnosis.needs_no_fault { " without any fault" } else { "" };
     let symptom = format!("{}{condition}", describe_symptom(diagnosis));
     match diagnosis.service() {
@@ -32,6 +35,11 @@ fn describe_symptom(diagnosis: &Diagnosis) -> &'static str {
     match diagnosis.symptom {
         _ if kind == Some(CauseKind::Race) => "two instances race for the same data",
         _ if kind == Some(CauseKind::RefusedData) => "the server refuses the other version's data",
+        Symptom::Other
+            if matches!(kind, Some(CauseKind::RefusedRequest | CauseKind::FailsOnOtherVersion)) =>
+        {
+            "the service does not start after the server has changed its version"
+        }
         Symptom::Stuck => "the service stalls or is in a crash loop",
         Symptom::Lost => "events are lost",
         Symptom::Duplicated => "events are processed twice",
@@ -107,6 +115,8 @@ fn sentences(kind: CauseKind) -> Sentences {
         CauseKind::StaleLeader => STALE_LEADER,
         CauseKind::NeverReconnects => NEVER_RECONNECTS,
         CauseKind::RefusedRequest => REFUSED_REQUEST,
+        CauseKind::FailsOnOtherVersion => FAILS_ON_OTHER_VERSION,
+        CauseKind::NeedsNewVersion => NEEDS_NEW_VERSION,
         CauseKind::RefusedData => REFUSED_DATA,
     }
 }
@@ -374,6 +384,20 @@ const STOPS_AFTER_FAILOVER: Sentences = Sentences {
 const REFUSED_REQUEST: Sentences = Sentences {
     cause: "The new version of the broker refuses the version of a request that the client sends.",
     fix: "First update the client, or remove the old Kafka version from its settings.",
+};
+
+const FAILS_ON_OTHER_VERSION: Sentences = Sentences {
+    cause: "The service worked before the server changed its version, and crashes or hangs when it \
+        starts afterwards.",
+    fix: "Correct the error in the service's output, or update its client first. If its `killed` \
+        scenarios fail with --upgrade none too, the restart is the cause, and not the version.",
+};
+
+const NEEDS_NEW_VERSION: Sentences = Sentences {
+    cause: "The service needs the new version of the server, so the upgrade could not be rolled \
+        back.",
+    fix: "Upgrade the server under a service that runs on both versions. Use the new feature only \
+        once you no longer need a rollback.",
 };
 
 const REFUSED_DATA: Sentences = Sentences {

@@ -65,6 +65,8 @@ pub(crate) enum CauseKind {
     StaleLeader,
     NeverReconnects,
     RefusedRequest,
+    FailsOnOtherVersion,
+    NeedsNewVersion,
     RefusedData,
 }
 
@@ -130,7 +132,7 @@ pub(crate) struct LikelyCause {
     /// For a cause that involves two events: the other one, and the process that had it.
     pub(crate) related: Option<(String, Process)>,
     /// The statement without its values, or the requests, that a server has refused. For refused
-    /// data, the version that refused it.
+    /// data and a failure on one version, that version.
     pub(crate) refused: Option<String>,
     /// The number of deliveries after which a share group has archived the event.
     pub(crate) deliveries: Option<u16>,

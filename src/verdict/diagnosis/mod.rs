@@ -148,7 +148,9 @@ pub(crate) fn diagnose(
     let trace = Trace::following(fault_free.as_ref(), &history, &services, &unit.faults);
     diagnosis.mechanism.has_failed_request = trace.all_steps().any(Step::is_failure);
     // An error that the server itself gave comes before what the service made of it.
-    if let Some(cause) = servers::refused_data(&trace).filter(|_| has_failed(cell, "takes_over")) {
+    let refused_data = servers::refused_data(&trace).filter(|_| has_failed(cell, "takes_over"));
+    let wrong_version = || servers::wrong_version(unit, cell, &trace, fault_free.as_ref());
+    if let Some(cause) = refused_data.or_else(wrong_version) {
         return Diagnosis { symptom: Symptom::Other, cause: Some(cause), ..diagnosis };
     }
     let refusal = fault_free.as_ref().and_then(|serial| {

@@ -3,12 +3,15 @@
 use super::cause::{CauseKind, LikelyCause};
 use super::step::Step;
 use super::trace::Trace;
-use crate::evidence::event::{Event, FaultStage};
+use crate::checks::completion::limits::CRASH_LOOP_EXITS;
+use crate::evidence::event::{Event, Exit, FaultStage};
 use crate::names::ServerKind;
 use crate::names::client_setting::ClientSetting;
 use crate::names::interaction::Operation;
 use crate::names::kafka_versions::{JOIN_GROUP, OLDEST_SERVED};
 use crate::plan::Unit;
+use crate::verdict::CellReport;
+use crate::verdict::server_versions::FailedStart;
 
 pub(super) fn refused_data(trace: &Trace<'_>) -> Option<LikelyCause> {
     let refusal = trace.history.all_fault_steps().find_map(|step| {
@@ -19,6 +22,49 @@ pub(super) fn refused_data(trace: &Trace<'_>) -> Option<LikelyCause> {
         refused: Some(refusal),
         ..LikelyCause::new(CauseKind::RefusedData, trace, "")
     })
+}
+
+/// The cause of a service that one of the two versions cannot start or run.
+pub(super) fn wrong_version(
+    unit: &Unit,
+    cell: &CellReport,
+    trace: &Trace<'_>,
+    serial: Option<&Trace<'_>>,
+) -> Option<LikelyCause> {
+    if cell.notes.needs_new_version {
+        return Some(LikelyCause::new(CauseKind::NeedsNewVersion, trace, ""));
+    }
+    let version = FailedStart::find(trace.history.global_events())?.version;
+    let is_rolled_back = unit.scope.path.as_ref().is_some_and(|path| path.from == version);
+    let serial = serial.filter(|_| !is_rolled_back);
+    let refusal = serial.and_then(|serial| refused_request(unit, trace, serial));
+    refusal.or_else(|| Some(fails_on(version, trace)))
+}
+
+/// A service whose crashes went on after the last change of a server's version.
+pub(super) fn crashes_after_change(trace: &Trace<'_>) -> Option<LikelyCause> {
+    let mut versions: Vec<&str> = Vec::new();
+    let mut crashes = 0;
+    for record in trace.history.records_during_work() {
+        match &record.event {
+            Event::Fault(step) => {
+                if let FaultStage::Attested { version, .. } = &step.stage {
+                    versions.push(version);
+                    crashes = 0;
+                }
+            }
+            Event::ServiceExited { exit, .. } if *exit != Exit::Code(0) => crashes += 1,
+            _ => {}
+        }
+    }
+    let version = *versions.last()?;
+    let has_changed = versions.iter().any(|earlier| *earlier != version);
+    (has_changed && crashes >= CRASH_LOOP_EXITS).then(|| fails_on(version, trace))
+}
+
+fn fails_on(version: &str, trace: &Trace<'_>) -> LikelyCause {
+    let cause = LikelyCause::new(CauseKind::FailsOnOtherVersion, trace, "");
+    LikelyCause { refused: Some(version.to_owned()), ..cause }
 }
 
 /// The `serial` run on Kafka 3 shows the versions of the service's requests.

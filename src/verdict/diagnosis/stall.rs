@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::cause::{CauseKind, LikelyCause};
-use super::servers::stops_after_failover;
+use super::servers::{crashes_after_change, stops_after_failover};
 use super::step::{ErrorKind, Step};
 use super::trace::Trace;
 use crate::checks::{AlwaysOn, Finding, FindingResult};
@@ -66,6 +66,7 @@ impl Stall {
             .or_else(|| stops_after_rebalance(trace, event))
             .or_else(|| stops_after_failover(trace, event))
             .or_else(|| never_acknowledged(trace, event))
+            .or_else(|| crashes_after_change(trace))
     }
 
     fn after_error(&self, trace: &Trace<'_>) -> Option<LikelyCause> {

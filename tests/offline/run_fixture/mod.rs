@@ -197,6 +197,7 @@ fn planned_cell() -> Cell {
         crash_point: None,
         trial: Trial::New,
         compares_findings: false,
+        on_new_version: None,
     }
 }
 

@@ -17,6 +17,12 @@ pub(super) fn describe(cause: &LikelyCause, symptom: Symptom) -> String {
     }
     match (cause.kind, &cause.refused) {
         (CauseKind::RefusedData, Some(pin)) => return format!("Version {pin} exits at its start."),
+        (CauseKind::FailsOnOtherVersion, Some(version)) => {
+            return format!("It fails after the change to {version}.");
+        }
+        (CauseKind::NeedsNewVersion, _) => {
+            return String::from("It works on the new version, and fails twice on the old one.");
+        }
         (CauseKind::RefusedRequest, Some(requests)) => {
             return format!("The service sends {requests}, which Kafka 4 has removed.");
         }
