@@ -40,6 +40,7 @@ fn describe_symptom(diagnosis: &Diagnosis) -> &'static str {
         {
             "the service does not start after the server has changed its version"
         }
+        _ if kind == Some(CauseKind::RefusedSetting) => "the server refuses one of your settings",
         Symptom::Stuck => "the service stalls or is in a crash loop",
         Symptom::Lost => "events are lost",
         Symptom::Duplicated => "events are processed twice",
@@ -118,6 +119,7 @@ fn sentences(kind: CauseKind) -> Sentences {
         CauseKind::FailsOnOtherVersion => FAILS_ON_OTHER_VERSION,
         CauseKind::NeedsNewVersion => NEEDS_NEW_VERSION,
         CauseKind::RefusedData => REFUSED_DATA,
+        CauseKind::RefusedSetting => REFUSED_SETTING,
     }
 }
 
@@ -405,6 +407,13 @@ const REFUSED_DATA: Sentences = Sentences {
         service.",
     fix: "Keep a copy of the data from before the upgrade, or choose other versions. A standalone \
         Pulsar has another metadata store than a cluster, so try --nodes 3 too.",
+};
+
+const REFUSED_SETTING: Sentences = Sentences {
+    cause: "One version of the server does not start with your configuration. This is no bug of \
+        the service.",
+    fix: "Change or remove that setting as the version's upgrade notes say, and pass the changed \
+        file as a second --server-config.",
 };
 
 const MISSING_ROLLBACK: Sentences = Sentences {

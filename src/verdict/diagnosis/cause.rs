@@ -68,6 +68,7 @@ pub(crate) enum CauseKind {
     FailsOnOtherVersion,
     NeedsNewVersion,
     RefusedData,
+    RefusedSetting,
 }
 
 impl CauseKind {
@@ -127,7 +128,7 @@ pub(crate) struct LikelyCause {
     pub(crate) steps: Vec<Step>,
     /// The processes of those steps that ended before the scenario did.
     pub(crate) exits: BTreeMap<Process, Exit>,
-    /// The tables, topics and endpoints that are wrong.
+    /// The tables, topics and endpoints that are wrong, or the keys of refused settings.
     pub(crate) targets: Vec<String>,
     /// For a cause that involves two events: the other one, and the process that had it.
     pub(crate) related: Option<(String, Process)>,

@@ -13,7 +13,16 @@ use crate::plan::Unit;
 use crate::verdict::CellReport;
 use crate::verdict::server_versions::FailedStart;
 
+/// A version that rejects a setting exits before it examines the data.
 pub(super) fn refused_data(trace: &Trace<'_>) -> Option<LikelyCause> {
+    let rejection = trace.history.global_events().find_map(|event| match event {
+        Event::RejectedSettings { pin, keys } => Some((pin.clone(), keys.clone())),
+        _ => None,
+    });
+    if let Some((pin, keys)) = rejection {
+        let cause = LikelyCause::new(CauseKind::RefusedSetting, trace, "");
+        return Some(LikelyCause { refused: Some(pin), targets: keys, ..cause });
+    }
     let refusal = trace.history.all_fault_steps().find_map(|step| {
         let FaultStage::Refused { pin, .. } = &step.stage else { return None };
         Some(pin.clone())

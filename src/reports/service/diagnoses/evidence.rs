@@ -23,6 +23,9 @@ pub(super) fn describe(cause: &LikelyCause, symptom: Symptom) -> String {
         (CauseKind::NeedsNewVersion, _) => {
             return String::from("It works on the new version, and fails twice on the old one.");
         }
+        (CauseKind::RefusedSetting, Some(pin)) => {
+            return format!("Version {pin} exits because of `{}`.", cause.targets.join("` or `"));
+        }
         (CauseKind::RefusedRequest, Some(requests)) => {
             return format!("The service sends {requests}, which Kafka 4 has removed.");
         }
