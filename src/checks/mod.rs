@@ -327,6 +327,8 @@ checks! {
     recovery: Recovery(RecoverySpec),
     /// The traffic shows a batch, chunks, compression or a rebalance, or the run is inconclusive.
     exercised: Exercised(ExercisedSpec),
+    /// Steady traffic runs through every step of an upgrade, and its delays stay within limits.
+    load: Load(LoadSpec),
 }
 
 /// The names of all checks, followed by the always-on ones. A control's `caught_by` must be one.

@@ -51,7 +51,8 @@ fn every_check_is_named_after_its_yaml_key() {
         {"reads": {}},
         {"offsets": {}},
         {"recovery": {"within": "1 s"}},
-        {"exercised": {"feature": "batching", "of": "all"}}
+        {"exercised": {"feature": "batching", "of": "all"}},
+        {"load": {"rate": 10}}
     ]"#;
     let specs: Vec<CheckSpec> = serde_json::from_str(specs).expect("specs");
     let names: Vec<_> = specs.iter().map(CheckSpec::name).collect();

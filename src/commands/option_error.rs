@@ -96,6 +96,11 @@ pub(crate) enum OptionError {
     #[error("--against cannot be combined with --upgrade: pass --upgrade none")]
     AgainstWithUpgrade,
     #[error(
+        "--upgrade repeats the samples as steady traffic, but they have no id that it can renew: \
+         name that field with --event-id"
+    )]
+    UpgradeWithFixedSamples,
+    #[error(
         "invalid --upgrade `{value}`: expected {broker}=VERSION, postgres=VERSION or {NO_UPGRADE}"
     )]
     MalformedUpgrade { value: String, broker: BrokerKind },

@@ -25,6 +25,7 @@ pub(crate) mod script;
 pub(crate) mod setting;
 pub(crate) mod table;
 pub(crate) mod trace;
+pub(crate) mod traffic;
 
 use std::collections::BTreeMap;
 
@@ -171,8 +172,10 @@ pub enum Event {
     StillPolling { quiet_s: u64 },
     /// For the first time, the service wrote this table without changing a compared value.
     Heartbeat { table: String },
-    /// During an upgrade, the runner let the producer publish this event.
+    /// Only release 0.6.0 writes it: during an upgrade, the producer could publish this event.
     Released { event: String },
+    /// The times of the events that were published at a steady rate.
+    Paced(traffic::PacedTraffic),
     /// The broker does not know these keys of the user's configuration file.
     UnknownSettings { pin: String, keys: Vec<String> },
     /// The server exited at its start, with an error that names these keys.

@@ -12,18 +12,18 @@ use serde_json::json;
 
 use super::{Cell, LeaseKind, PairMember, Plan, REDRIVER, Unit, UnitRole};
 use crate::checks::events::drained::DrainedSpec;
+use crate::checks::events::load::LoadSpec;
 use crate::checks::service::StateSpec;
 use crate::checks::service::risks::Risk;
 use crate::checks::service::risks::policy::Defaults;
 use crate::checks::spec::FaultSpec;
 use crate::checks::spec::admin::AdminAction;
-use crate::checks::spec::frame::FrameSelector;
 use crate::checks::spec::interaction::Action;
 use crate::checks::{CheckSpec, PinSubject};
 use crate::evidence::hashing::sha256_of;
 use crate::evidence::store::history_path;
 use crate::names::Role;
-use crate::names::identity::{ReferenceKind, Suffix, TRY_PROPERTY, UnitId};
+use crate::names::identity::{ReferenceKind, Suffix, UnitId};
 use crate::suite::definition::handler::EventSelector;
 use crate::suite::definition::model::{Phase, PhaseEndCondition, ResourcePresence, WorkerSpec};
 use crate::suite::definition::workload::PublishAttribute;
@@ -109,23 +109,12 @@ impl Unit {
         has_idle_member.then_some(handover.worker.as_str())
     }
 
-    /// Under `try --upgrade`, the number of events that are published before the first step.
-    pub(crate) fn events_before_upgrade(&self) -> Option<u32> {
-        let Some(FaultSpec::Swap(swap)) = self.faults.first() else { return None };
-        let (property, _) = UnitId::parse(&self.id).family.split_once('.')?;
-        let has_own_producer =
-            |one: &WorkerSpec| one.role == Role::Producer && one.program.is_some();
-        if property != TRY_PROPERTY
-            || self.phases.len() > 1
-            || self.workers.values().any(has_own_producer)
-        {
-            return None;
-        }
-        match swap.at.as_ref().map(|at| &at.which) {
-            Some(FrameSelector::Event(event)) => Some(*event),
-            Some(_) => None,
-            None => Some(self.workload.events.div_ceil(4)),
-        }
+    /// Set if the runner publishes the workload at a steady rate.
+    pub(crate) fn load_check(&self) -> Option<&LoadSpec> {
+        self.checks.iter().find_map(|check| match check {
+            CheckSpec::Load(spec) => Some(spec),
+            _ => None,
+        })
     }
 
     /// Whether its workload is too large for a serial run.
@@ -152,6 +141,7 @@ impl Unit {
         let mut unit = self.clone();
         unit.workload.events = size.events;
         unit.workload.keys = size.keys;
+        unit.workload.poison.retain(|event| *event <= size.events);
         unit.workload.attributes.retain(|rule| rule.has != PublishAttribute::FirstKey);
         unit.update_state_check(|spec| spec.scaled_from = None);
         Cow::Owned(unit)

@@ -1,8 +1,9 @@
 //! Lists the downtime of each step of a rolling upgrade under traffic.
 
 use super::wording::format_seconds;
-use crate::checks::events::service_pause::{LongestWait, ServicePause};
+use crate::checks::events::load::StepLoad;
 use crate::checks::format_count;
+use crate::names::identity::TRY_PROPERTY;
 use crate::verdict::RunReport;
 use crate::verdict::notes::UpgradeStep;
 
@@ -13,13 +14,9 @@ pub(super) const TITLE: &str = "Downtime of each upgrade step";
 pub(super) fn by_cell(report: &RunReport) -> Vec<(&str, Vec<String>)> {
     let mut cells = Vec::new();
     for cell in report.cells_by_id() {
-        let lines: Vec<String> = cell
-            .notes
-            .upgrade_steps
-            .iter()
-            .filter(|step| step.service.is_none())
-            .filter_map(line)
-            .collect();
+        // A service's report lists its steps itself.
+        let steps = cell.notes.upgrade_steps.iter().filter(|_| cell.property != TRY_PROPERTY);
+        let lines: Vec<String> = steps.filter_map(line).collect();
         if !lines.is_empty() {
             cells.push((cell.id.as_str(), lines));
         }
@@ -29,11 +26,17 @@ pub(super) fn by_cell(report: &RunReport) -> Vec<(&str, Vec<String>)> {
 
 fn line(step: &UpgradeStep) -> Option<String> {
     let UpgradeStep { fault, node, before, after, .. } = step;
-    Some(format!(
-        "{fault}: {} from {before} to {after}: {}",
-        node.as_ref()?,
-        step.describe_pauses()?
-    ))
+    let pauses = step.load.as_ref().map(describe_load).or_else(|| step.describe_pauses())?;
+    Some(format!("{fault}: {} from {before} to {after}: {pauses}", node.as_ref()?))
+}
+
+fn describe_load(load: &StepLoad) -> String {
+    match load.pause {
+        _ if !load.has_traffic => String::from("not rehearsed, because the events had run out"),
+        Some(pause) if pause.is_lower_bound => String::from("no more progress"),
+        Some(pause) => format!("a pause of {}", format_seconds(pause.ms)),
+        None => String::from("no pause"),
+    }
 }
 
 /// One line for each step that a service went through, from the first scenario that has it.
@@ -42,7 +45,7 @@ pub(super) fn of_service(report: &RunReport) -> Vec<String> {
     let mut lines = Vec::new();
     for step in report.cells.iter().flat_map(|cell| &cell.notes.upgrade_steps) {
         let UpgradeStep { before, after, .. } = step;
-        let Some(ServicePause { wait, restarts }) = step.service else { continue };
+        let Some(load) = &step.load else { continue };
         // A refused version has no step to measure.
         let is_refused = before == after && step.follow_up.is_none();
         let title = step.title();
@@ -50,12 +53,8 @@ pub(super) fn of_service(report: &RunReport) -> Vec<String> {
             continue;
         }
         listed.push(title.clone());
-        let wait = match wait {
-            LongestWait::NoEvent => String::from("no event arrived"),
-            LongestWait::Ms(ms) => format!("no progress for at most {}", format_seconds(ms)),
-            LongestWait::Endless => String::from("no more progress"),
-        };
-        let restarts = format_count(restarts, "restart");
+        let wait = describe_load(load);
+        let restarts = format_count(load.restarts, "restart");
         lines.push(format!("{title}: {wait}, {restarts} of the service"));
     }
     lines

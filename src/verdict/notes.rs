@@ -13,6 +13,7 @@ pub(crate) use super::server_config::UsedConfig;
 use super::setting_changes::SettingChanges;
 use super::unit::JudgedUnits;
 pub(crate) use crate::checks::caveat::Caveat;
+use crate::checks::events::load::Load;
 use crate::checks::service::questions::Question;
 use crate::checks::service::risks::policy::{AllowEntry, Consequence};
 use crate::names::Outcome;
@@ -38,6 +39,8 @@ pub(crate) struct CellNotes {
     /// The findings and risks that only the new version has, if the outcomes do not differ.
     pub(crate) only_new: Option<String>,
     pub(crate) upgrade_steps: Vec<UpgradeStep>,
+    /// Set if its subject had steady traffic.
+    pub(crate) load: Option<Load>,
     /// Under `try --upgrade`, only the new version of the server can run the service.
     pub(crate) needs_new_version: bool,
     /// The entries that would accept its known failures.
@@ -69,6 +72,7 @@ impl CellNotes {
             upgrade_steps: subject
                 .map(|unit| unit.details.upgrade_steps.clone())
                 .unwrap_or_default(),
+            load: subject.and_then(|unit| unit.details.load.clone()),
             settings: super::server_config::of_cell(cell, units),
             setting_changes: super::setting_changes::of_cell(cell, units),
             ..Self::default()

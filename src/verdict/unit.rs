@@ -17,6 +17,7 @@ use super::validity::EvidenceProblem;
 use super::{
     Counts, Durations, EventAnomalies, FaultReport, RunRecord, chaos, hang, script, slowness, state,
 };
+use crate::checks::events::load::Load;
 use crate::checks::queries::settle_step_done;
 use crate::checks::service::EventAttribution;
 use crate::checks::spec::FaultSpec;
@@ -78,6 +79,7 @@ pub(super) struct UnitDetails {
     /// The risks and warnings of a service.
     pub notices: Vec<UnitNotice>,
     pub upgrade_steps: Vec<UpgradeStep>,
+    pub load: Option<Load>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -180,6 +182,7 @@ impl<'a> JudgedUnit<'a> {
             is_redelivered: facts.is_redelivered,
             notices: super::notices::of_unit(unit, history, source, &judged.faults),
             upgrade_steps: upgrade_steps(history, &unit.scope),
+            load: Load::measure(history, &unit.scope),
         };
         super::fault_free::note_serial_defect(&mut judged, history);
         Ok(judged)

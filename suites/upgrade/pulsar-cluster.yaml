@@ -8,64 +8,32 @@ scenarios:
   - id: cluster-under-traffic
     title: A cluster's rolling upgrade and rollback under traffic lose no event
     about: >
-      Two events a second are published and consumed while each of three bookies and three brokers
+      Five events a second are published and consumed while each of three bookies and three brokers
       is upgraded, and then while each is rolled back. Every event has one effect.
     clauses: [ACK-3, VER-1]
     level: extended
     brokers: [pulsar]
-    topology: *cluster
-    # The marked events are the traffic of the rollback.
-    workload:
-      events: 480
-      keys: 5
-      payload_bytes: 256
-      marked: [
-        241, 242, 243, 244, 245, 246, 247, 248, 249, 250, 251, 252, 253, 254, 255, 256, 257, 258, 259, 260,
-        261, 262, 263, 264, 265, 266, 267, 268, 269, 270, 271, 272, 273, 274, 275, 276, 277, 278, 279, 280,
-        281, 282, 283, 284, 285, 286, 287, 288, 289, 290, 291, 292, 293, 294, 295, 296, 297, 298, 299, 300,
-        301, 302, 303, 304, 305, 306, 307, 308, 309, 310, 311, 312, 313, 314, 315, 316, 317, 318, 319, 320,
-        321, 322, 323, 324, 325, 326, 327, 328, 329, 330, 331, 332, 333, 334, 335, 336, 337, 338, 339, 340,
-        341, 342, 343, 344, 345, 346, 347, 348, 349, 350, 351, 352, 353, 354, 355, 356, 357, 358, 359, 360,
-        361, 362, 363, 364, 365, 366, 367, 368, 369, 370, 371, 372, 373, 374, 375, 376, 377, 378, 379, 380,
-        381, 382, 383, 384, 385, 386, 387, 388, 389, 390, 391, 392, 393, 394, 395, 396, 397, 398, 399, 400,
-        401, 402, 403, 404, 405, 406, 407, 408, 409, 410, 411, 412, 413, 414, 415, 416, 417, 418, 419, 420,
-        421, 422, 423, 424, 425, 426, 427, 428, 429, 430, 431, 432, 433, 434, 435, 436, 437, 438, 439, 440,
-        441, 442, 443, 444, 445, 446, 447, 448, 449, 450, 451, 452, 453, 454, 455, 456, 457, 458, 459, 460,
-        461, 462, 463, 464, 465, 466, 467, 468, 469, 470, 471, 472, 473, 474, 475, 476, 477, 478, 479, 480]
+    needs: [streamed_workload]
+    topology:
+      <<: *cluster
+      settings: {pulsar: {retention: '{"retentionTimeInMinutes": -1, "retentionSizeInMB": -1}'}}
+    # The traffic ends after the last restart. These events would last for 20 minutes.
+    workload: {events: 6000, keys: 5, payload_bytes: 256}
     workers:
-      # Each publishes for two minutes, which six restarts need on a busy machine.
-      producer: &producer
-        role: producer
-        publishes: unmarked
-        options: {pulsar: {<<: *patient, publish_every_ms: 500}}
-      later: {<<: *producer, publishes: marked}
+      producer: {role: producer, options: {pulsar: *patient}}
       consumer: *inbox-consumer
     phases:
-      - {name: upgrade, start: [consumer, producer], until: {exited: producer}}
-      - {name: rollback, start: [later], until: drained}
+      - {name: flow, start: [consumer, producer], until: drained}
     faults:
-      - swap: &up-under-traffic
-          id: up
-          target: broker
-          to: new
-          how: stopped
-          in_phase: upgrade
-          at: {worker: producer, frame: {pulsar: Send}, which: {nth: 3}}
-          down_for: 1 s
-      - swap: &back-under-traffic
-          id: back
-          target: broker
-          to: old
-          how: stopped
-          in_phase: rollback
-          at: {worker: later, frame: {pulsar: Send}, which: {nth: 3}}
-          down_for: 1 s
+      - swap: &up-in-flow {id: up, target: broker, to: new, how: stopped, in_phase: flow, down_for: 1 s}
+      - swap: {<<: *up-in-flow, id: back, to: old}
     checks:
       - takes_over: {}
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}
       - conserved: {}
-    limits: &limits {deadline_s: 600, deliveries: 4000}
+      - load: {rate: 5}
+    limits: {deadline_s: 600, deliveries: 50000}
     controls:
       - id: announce-without-effect
         defect: wrong_worker
@@ -121,7 +89,7 @@ scenarios:
       - effects: {of: healthy, count: {exactly: 1}}
       - drained: {}
       - conserved: {}
-    limits: *limits
+    limits: &limits {deadline_s: 600, deliveries: 4000}
     controls:
       - &no-effects
         id: announce-without-effect
@@ -211,8 +179,8 @@ scenarios:
     faults:
       - frame: &drop {id: unconfirmed, worker: producer, frame: {pulsar: SendReceipt}, which: {nth: 3}, action: drop}
       - frame: {<<: *drop, id: later-unconfirmed, worker: later}
-      - swap: *up-under-traffic
-      - swap: *back-under-traffic
+      - swap: {<<: *up, at: {worker: producer, frame: {pulsar: Send}, which: {nth: 3}}}
+      - swap: {<<: *up, id: back, to: old, in_phase: rollback, at: {worker: later, frame: {pulsar: Send}, which: {nth: 3}}}
     checks:
       - takes_over: {}
       - deliveries: {of: all, count: {exactly: 1}}

@@ -67,9 +67,10 @@ limits! {
     BEYOND_OVERLOAD: Duration = Duration::from_millis(500);
     /// The delay before a restart grows by this much with each exit.
     RESTART_BACKOFF: Duration = Duration::from_millis(300);
-    /// The events of one step of an upgrade then meet a broker's shutdown and its start.
-    UPGRADE_EVENT_INTERVAL: Duration = Duration::from_secs(1);
-    /// A service that needs longer to receive the events of an upgrade is rolled back without them.
+    /// The least traffic between an upgrade and the step or the end that follows it.
+    UPGRADE_STEP_GAP: Duration = Duration::from_secs(3);
+    /// The traffic after an upgrade lasts at most this long while a service has a backlog, unless
+    /// `--max-catch-up` is longer.
     UPGRADE_CATCH_UP: Duration = Duration::from_secs(30);
     /// The events of one rolling restart then last about as long as a shutdown and a rebalance.
     ROLLING_EVENT_INTERVAL: Duration = Duration::from_millis(400);

@@ -19,6 +19,10 @@ pub(crate) struct WorkloadSize {
     /// Number of message keys.
     #[schemars(range(min = 1))]
     pub(crate) keys: u32,
+    /// How many events the fault-free runs of the large workload get at a time. Defaults to 50.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub(crate) group: Option<u32>,
 }
 
 impl StateSpec {
@@ -54,7 +58,7 @@ mod tests {
 
     #[test]
     fn a_column_may_vary_in_a_volume_only_if_it_varies_in_the_serial_runs() {
-        let size = WorkloadSize { events: 10, keys: 5 };
+        let size = WorkloadSize { events: 10, keys: 5, group: None };
         let mut spec = StateSpec { scaled_from: Some(size), ..StateSpec::default() };
         spec.learned.batching.noise.insert(String::from("t"), BTreeSet::from([String::from("at")]));
         let unsteady = |second| {

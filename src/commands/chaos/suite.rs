@@ -1,7 +1,7 @@
 //! Builds the suites of `chaos`: one with a scenario for each seed, and ones with explicit steps
 //! for shrinking.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::reference::ReferenceWorkers;
 use super::shrink::{Case, SMALL_WORKLOAD};
@@ -176,11 +176,8 @@ impl ChaosSuite {
         if let Some(consumer) = scenario.workers.get_mut(CONSUMER) {
             consumer.count = self.consumers.unwrap_or(if is_single { 1 } else { 2 });
         }
-        // Otherwise a restart or unload deletes messages before they are read back.
-        for broker in scenario.brokers.iter().filter(|kind| !kind.semantics().keeps_acknowledged) {
-            let forever = r#"{"retentionTimeInMinutes": -1, "retentionSizeInMB": -1}"#;
-            let settings = BTreeMap::from([(String::from("retention"), forever.to_owned())]);
-            scenario.topology.settings.insert(*broker, settings);
+        if scenario.brokers.contains(&BrokerKind::Pulsar) {
+            scenario.keep_acknowledged_messages(BrokerKind::Pulsar);
         }
         scenario
     }

@@ -107,6 +107,13 @@ impl Scenario {
             Some(DeadLetterTopology { topic, subscription, partitions: None });
     }
 
+    /// Otherwise a restart or unload of a Pulsar broker deletes messages before they are read back.
+    pub(crate) fn keep_acknowledged_messages(&mut self, broker: BrokerKind) {
+        let forever = r#"{"retentionTimeInMinutes": -1, "retentionSizeInMB": -1}"#;
+        let settings = self.topology.settings.entry(broker).or_default();
+        settings.insert(String::from("retention"), forever.to_owned());
+    }
+
     /// Adds a negative control, and returns its change for the caller to fill in.
     pub(crate) fn add_control(
         &mut self,

@@ -71,7 +71,10 @@ pub(super) const PAGES: &[Page] = &[
                 "only skip last-failed watch list quick thorough shard fail-fast volume outage \
                  timeout",
             ),
-            ("Upgrade", "upgrade nodes server-config against accept"),
+            (
+                "Upgrade",
+                "upgrade nodes rate max-pause max-p99 max-catch-up server-config against accept",
+            ),
             ("Run", "pin locked cluster images workers jobs"),
             OUTPUT,
         ],

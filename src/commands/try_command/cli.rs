@@ -6,6 +6,7 @@ mod cluster_tests;
 mod compose_options;
 mod http_options;
 mod input_options;
+mod load_options;
 mod loop_arguments;
 #[cfg(test)]
 mod message_tests;

@@ -6,6 +6,7 @@ use super::discovery::Names;
 use super::error::PlanError;
 use super::impact;
 use super::pipeline::Member;
+use super::rehearsal_load::RehearsalLoad;
 use super::samples::Samples;
 use super::server_upgrade::ServerUpgrade;
 use crate::checks::CheckSpec;
@@ -50,6 +51,7 @@ pub(crate) struct Service {
     pub volume: Option<u32>,
     pub old_version: Option<OldVersion>,
     pub upgrade: Option<ServerUpgrade>,
+    pub load: RehearsalLoad,
     /// The brokers of the scenarios that need a cluster. With 1, there are no such scenarios.
     pub nodes: u32,
     /// Whether `consumer` has been seen to join a Kafka share group.

@@ -15,7 +15,7 @@ use super::matrix::names::{self, POISON_PREFIX, RECOVERY_PREFIX, REDRIVE_PREFIX,
 use super::new_version::{NewVersionRuns, Next};
 use super::scenarios::{MALFORMED, MISSING_DLQ, PLAIN_REDRIVE};
 use super::selection::{Choice, Entry, full_names};
-use super::{ServiceTest, follow_ups};
+use super::{ServiceTest, follow_ups, rehearsal_load};
 use crate::checks::FindingResult;
 use crate::checks::service::StateSpec;
 use crate::checks::service::risks::policy::Defaults;
@@ -414,7 +414,12 @@ impl Exploration {
 
     fn plan_recoveries(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, PlanError> {
         let Some(behaviour) = &mut self.behaviour else { return Ok(None) };
+        let outlasted = self.test.service.load.observe(finished);
         let entries = self.test.entries(behaviour);
+        if !outlasted.is_empty() {
+            let plan = self.discovery.with_free_ids(plan_selected(&self.test, &entries)?, finished);
+            return Ok(Some(rehearsal_load::repeat_cells(plan, &outlasted, finished)));
+        }
         follow_ups::observe(behaviour, &entries, finished);
         resolve_selectors(&mut self.test, behaviour, is_of_recovery);
         if count_selected(&self.test.entries(behaviour)) == count_selected(&entries) {

@@ -21,6 +21,7 @@ mod long_run;
 mod matrix;
 mod new_version;
 mod pipeline;
+mod rehearsal_load;
 pub(crate) mod samples;
 mod scenarios;
 pub(crate) mod selection;
@@ -360,6 +361,9 @@ fn fault_free_stage(mut plan: Plan) -> Result<Plan, PlanError> {
     discovery::mark_first_runs(&mut plan);
     // The first scenario of an API can be the broker restart, which has no units on a cluster.
     let supported = plan.cells.first().filter(|cell| cell.unsupported.is_none());
+    // The size of an upgrade's load, and its partitions, depend on what this stage shows.
+    let has_load = |cell: &Cell| plan.unit(&cell.subject).and_then(Unit::load_check).is_some();
+    let supported = supported.filter(|cell| !has_load(cell));
     let plain = plan.cell_of_trial(Trial::New, FAULT_FREE);
     let first_cell = supported.or(plain).ok_or(PlanError::NoCell)?;
     let mut cell = Cell {

@@ -16,14 +16,13 @@ use crate::host::env::{EnvError, LockWait, TrafficCounters};
 use crate::host::wait::{self, Deadline, PollOutcome};
 use crate::names::{Position, Role, TopicRole};
 use crate::run::faults::target::{
-    Cluster, Outcome, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers,
-    SwapStep, Target,
+    Cluster, Outcome, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers, Target,
 };
 use crate::run::service::handover;
 use crate::run::service::pipeline::{self, subscriptions};
-use crate::run::service::{redriver, upgrade_traffic};
+use crate::run::service::redriver;
 use crate::run::unit::context::{LOCAL_POLL_INTERVAL, UnitContext};
-use crate::run::unit::{subject, supervisor};
+use crate::run::unit::{pacer, subject, supervisor};
 use crate::run::worker::live::LiveWorker;
 use crate::run::worker::outbox;
 use crate::run::worker::protocol::ToWorker;
@@ -283,12 +282,12 @@ impl Requests for UnitContext {
         later_events::publish_all_but_last(self).await;
     }
 
-    async fn publish_during(&self, step: SwapStep<'_>) {
-        upgrade_traffic::publish_steadily(self, step).await;
+    async fn pause_between_nodes(&self) {
+        pacer::pause_between_nodes(self).await;
     }
 
-    async fn end_step(&self, step: SwapStep<'_>) {
-        upgrade_traffic::end_step(self, step).await;
+    async fn let_settle(&self) {
+        pacer::let_settle(self).await;
     }
 }
 
@@ -397,6 +396,10 @@ impl Progress for UnitContext {
     }
 
     fn events_reached(&self) -> u32 {
+        // An API need not read any topic.
+        if self.unit.takes_requests() && self.unit.load_check().is_some() {
+            return self.progress().pacer.released();
+        }
         if self.has_running_consumer() {
             return self.progress().events_received();
         }
@@ -404,8 +407,8 @@ impl Progress for UnitContext {
     }
 
     fn phase_midpoint(&self, initial: u32) -> u32 {
-        if let Some(events) = self.unit.events_before_upgrade() {
-            return events;
+        if let Some(spec) = self.unit.load_check() {
+            return spec.lead_in().min(self.workload_events());
         }
         let remaining = self.workload_events().saturating_sub(initial);
         initial + if self.has_running_consumer() { remaining.div_ceil(2) } else { remaining.min(1) }

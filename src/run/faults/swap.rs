@@ -1,12 +1,11 @@
 //! The `swap` fault: upgrades or rolls back a server on the same data.
 
 use async_trait::async_trait;
-use tokio::sync::Notify;
 
 use super::Injector;
 use super::downtime::{self, Outage, READY_TIMEOUT, record_version};
 use super::injection::Injection;
-use super::target::{Outcome, ServerControl, SwapStep, Target};
+use super::target::{Outcome, ServerControl, Target};
 use crate::checks::spec::admin::AdminAction;
 use crate::checks::spec::cut::{NetworkFault, ServerRole};
 pub(crate) use crate::checks::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeSide};
@@ -29,29 +28,23 @@ impl Injector for SwapSpec {
         })?;
         injection.record_trigger(None);
         unit.record_sockets(&self.id);
-        let servers = self.servers_in_order(unit);
-        for (number, server) in (1..).zip(&servers) {
-            let stopped = &Notify::new();
-            let step = SwapStep { fault: &self.id, number, steps: servers.len(), stopped };
-            let traffic = async {
-                unit.publish_during(step).await;
-                std::future::pending().await
-            };
-            tokio::select! {
-                changed = self.change_version(injection, *server, path, stopped) => changed?,
-                () = traffic => {}
+        for (index, server) in self.servers_in_order(unit).into_iter().enumerate() {
+            if index > 0 {
+                unit.pause_between_nodes().await;
             }
-            unit.end_step(step).await;
+            self.change_version(injection, server, path).await?;
         }
         // The next read must not find the topic between two owners.
         if let Some(cluster) = unit.cluster() {
             cluster.await_recovery(&unit.names().source).await?;
         }
+        unit.let_settle().await;
         for step in &self.then {
             if let Err(reason) = follow_up(injection, *step).await? {
                 injection.record_action(&serialized_name(step), Err(reason));
                 break;
             }
+            unit.let_settle().await;
         }
         Ok(())
     }
@@ -100,7 +93,6 @@ impl SwapSpec {
         injection: Injection<'_>,
         server: &dyn ServerControl,
         path: &ServerUpgradePath,
-        stopped: &Notify,
     ) -> Result<(), EnvError> {
         let downtime = injection.duration(self.down_for)?;
         record_version(injection, server).await?;
@@ -111,7 +103,6 @@ impl SwapSpec {
         }
         let dump = server.write_down().await?;
         let outage = Outage::begin(injection, server, self.how).await?;
-        stopped.notify_one();
         if self.at.is_some() {
             injection.unit.release_frame(&self.id);
         }

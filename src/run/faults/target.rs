@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use tokio::sync::Notify;
 
 use crate::checks::spec::cut::{NetworkFault, ServerRole};
 use crate::checks::spec::restart::ShutdownMode;
@@ -200,21 +199,10 @@ pub(crate) trait Requests: Send + Sync {
     }
     /// Publishes the events that are held back for the time of the fault.
     async fn publish_later_events(&self);
-    /// Steadily publishes the events that are held back for a step of a swap.
-    async fn publish_during(&self, _step: SwapStep<'_>) {}
-    /// Publishes the rest of them at once, and after the last step of all, every other event.
-    async fn end_step(&self, _step: SwapStep<'_>) {}
-}
-
-/// The replacement of one container in a `swap` fault.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct SwapStep<'a> {
-    pub fault: &'a str,
-    /// Counts from 1.
-    pub number: usize,
-    pub steps: usize,
-    /// Notified once the container has stopped.
-    pub stopped: &'a Notify,
+    /// Lets steady traffic run on between two nodes of a swap.
+    async fn pause_between_nodes(&self) {}
+    /// Lets it run on until the consumers have caught up.
+    async fn let_settle(&self) {}
 }
 
 /// Controls one server's container, and probes it without going through the proxy.

@@ -14,8 +14,9 @@ use crate::wire;
 
 /// A larger workload is not traced, because that would multiply the size of its history.
 const MAX_TRACED_EVENTS: u32 = 1000;
-/// The default volume of `try` must be traced, so that its failures have a cause.
-const MAX_TRACED_VOLUME: u32 = 2000;
+/// The default volume and the default upgrade of `try` must be traced, so that their failures have
+/// a cause.
+const MAX_TRACED_VOLUME: u32 = 5000;
 const MAX_STEPS_PER_EVENT: usize = 40;
 
 #[derive(Debug, Default)]
@@ -28,7 +29,8 @@ struct State {
 }
 
 pub(crate) fn is_traced(unit: &Unit) -> bool {
-    let limit = if unit.is_scaled() { MAX_TRACED_VOLUME } else { MAX_TRACED_EVENTS };
+    let is_volume = unit.is_scaled() || unit.load_check().is_some();
+    let limit = if is_volume { MAX_TRACED_VOLUME } else { MAX_TRACED_EVENTS };
     unit.services().next().is_some() && unit.workload.events <= limit
 }
 

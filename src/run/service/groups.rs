@@ -18,9 +18,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(25);
 pub(super) async fn publish(context: &UnitContext) -> Result<(), EnvError> {
     let progress = context.progress();
     let order = Vec::from_iter(workload::publish_order(&context.unit));
+    let given_size = context.unit.state_check().and_then(|spec| spec.scaled_from?.group);
+    let size = given_size.map_or(GROUP_EVENTS, |size| size.max(1) as usize);
     let mut highest = 0;
-    for end in (GROUP_EVENTS..order.len()).step_by(GROUP_EVENTS) {
-        highest = order[end - GROUP_EVENTS..end].iter().copied().fold(highest, u32::max);
+    for end in (size..order.len()).step_by(size) {
+        highest = order[end - size..end].iter().copied().fold(highest, u32::max);
         progress.feed.allow_group(highest, Some(order[end]));
         context.supervisor().note_progress();
         let event = event_id(order[end - 1]);
@@ -36,7 +38,7 @@ pub(super) async fn publish(context: &UnitContext) -> Result<(), EnvError> {
         done.await.map_err(|timeout| EnvError::new("serial run", timeout))?;
         context.deadline.note_milestone();
         // The other runs of the volume may start now.
-        if end == GROUP_EVENTS && plain::is_plain(context) {
+        if end == size && plain::is_plain(context) {
             plain::note_settling(context);
         }
     }

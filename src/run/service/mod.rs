@@ -51,7 +51,6 @@ pub(crate) mod table_writes;
 #[cfg(test)]
 mod tests;
 pub(crate) mod topics;
-pub(crate) mod upgrade_traffic;
 pub(crate) mod user_data;
 
 use std::time::{Duration, Instant};
@@ -212,11 +211,18 @@ impl Subject for Service<'_> {
         start_times::note_spawn(&context.tag, &process, &version);
         let mut spawned = spawn(context, spec, &process, command, None).await?;
         if spec.role == Role::Producer {
-            for item in feed::all_items(context, spec) {
+            let lines = feed::all_items(context, spec).into_iter().map(|item| {
                 let payload = STANDARD.decode(item.payload).unwrap_or_default();
-                spawned.write_line(String::from_utf8_lossy(&payload).replace('\n', " "));
+                String::from_utf8_lossy(&payload).replace('\n', " ")
+            });
+            if context.unit.load_check().is_some()
+                && let Some(stdin) = spawned.take_input()
+            {
+                context.progress().pacer.attach_input(stdin, lines.collect());
+            } else {
+                lines.for_each(|line| spawned.write_line(line));
+                spawned.close_input();
             }
-            spawned.close_input();
         }
         register(context, spawned);
         Ok(())

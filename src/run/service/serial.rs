@@ -105,7 +105,7 @@ async fn publish_singly(context: &UnitContext) -> Result<(), EnvError> {
 
 /// Waits for the producer, which starts once the services have subscribed, and have handled their
 /// set-up messages.
-pub(super) async fn wait_for_producer(context: &UnitContext) -> Result<(), EnvError> {
+pub(crate) async fn wait_for_producer(context: &UnitContext) -> Result<(), EnvError> {
     let has_started = || async {
         let mut producers = context.unit.workers.iter().filter(|(_, s)| s.role == Role::Producer);
         let is_sending = matches!(sender::has_finished(context, None), PollOutcome::NotYet(_));

@@ -183,7 +183,7 @@ fn is_sent_in_parts(unit: &Unit) -> bool {
         .filter_map(FaultSpec::as_interaction)
         .any(|spec| spec.holds_back_events());
     let rolls = unit.faults.iter().any(|fault| matches!(fault, FaultSpec::RollingRestart(_)));
-    let is_paced = rolls || unit.events_before_upgrade().is_some();
+    let is_paced = rolls || unit.load_check().is_some();
     is_streamed(unit) || unit.is_serial() || unit.is_overlap() || holds_back || is_paced
 }
 

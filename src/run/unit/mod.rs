@@ -8,6 +8,7 @@ pub(crate) mod feed;
 mod frame_buffer;
 mod lifecycle;
 pub(crate) mod monitor;
+pub(crate) mod pacer;
 pub(crate) mod progress;
 pub(crate) mod proxies;
 pub(crate) mod reads;

@@ -36,6 +36,7 @@ pub(crate) struct EventCounts {
 #[derive(Debug, Default)]
 pub(crate) struct UnitProgress {
     pub(crate) feed: super::feed::WorkloadFeed,
+    pub(crate) pacer: super::pacer::Pacer,
     state: Mutex<State>,
     pub(crate) has_ended: tokio::sync::watch::Sender<bool>,
     pub(crate) supervisor: super::supervisor_state::SupervisorState,

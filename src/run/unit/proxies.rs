@@ -17,11 +17,12 @@ use self::writers::Writers;
 use super::context::UnitContext;
 use super::frame_buffer::FrameBuffer;
 use super::subject;
-use super::workload;
+use super::{pacer, workload};
 use crate::checks::ExtraEvidence;
 use crate::checks::spec::FaultSpec;
 use crate::checks::spec::cut::{NetworkFault, ServerRole};
 use crate::evidence::Recorder;
+use crate::evidence::event::traffic::Milestone;
 use crate::evidence::event::{Event, ObservedFrame, Process};
 use crate::host::env::TrafficCounters;
 use crate::host::process::sockets::SocketOwner;
@@ -306,7 +307,9 @@ impl ProxyHooks for UnitHooks {
     fn watches(&self, server: ServerKind) -> bool {
         let Some(context) = self.0.upgrade() else { return false };
         let buffers_frames = server != ServerKind::Postgres && !context.unit.faults.is_empty();
-        buffers_frames || event_trace::is_traced(&context.unit)
+        buffers_frames
+            || event_trace::is_traced(&context.unit)
+            || context.unit.load_check().is_some()
     }
 
     fn saw(
@@ -318,14 +321,19 @@ impl ProxyHooks for UnitHooks {
     ) {
         let Some(context) = self.0.upgrade() else { return };
         let is_traced = event_trace::is_traced(&context.unit);
-        if server == ServerKind::Postgres && !is_traced {
+        if server == ServerKind::Postgres && !is_traced && context.unit.load_check().is_none() {
             return;
         }
         let Some(proxies) = context.proxies() else { return };
         for FrameSummary { kind, mut events, bytes } in frames {
             events.retain(|event| workload::is_planned(event, context.unit.workload.events));
-            if is_traced && let Some(action) = event_trace::action_of(server, &kind) {
-                proxies.trace.push(|| context.recorder.now_us(), process, &action, &events);
+            if let Some(action) = event_trace::action_of(server, &kind) {
+                pacer::note_action(&context, process, &action, &events);
+                if is_traced {
+                    proxies.trace.push(|| context.recorder.now_us(), process, &action, &events);
+                }
+            } else if wire::is_delivery(&kind) {
+                pacer::note(&context, process, Milestone::Delivery, &events);
             }
             if events.is_empty() || server == ServerKind::Postgres {
                 continue;

@@ -7,7 +7,7 @@ use tokio::sync::MutexGuard;
 
 use super::context::{UnitContext, abort};
 use super::lifecycle::{LifeCycle, Runtime};
-use super::{conditions, feed, monitor, reads, references, shutdown, subject, workload};
+use super::{conditions, feed, monitor, pacer, reads, references, shutdown, subject, workload};
 use crate::evidence::event::Event;
 use crate::evidence::event::table::Table;
 use crate::host::env::EnvError;
@@ -18,7 +18,7 @@ use crate::reports::progress::ProgressEvent;
 use crate::run::faults::triggers::interaction::later_events;
 use crate::run::faults::triggers::{chaos, http};
 use crate::run::service::provision::is_new_group;
-use crate::run::service::{api, rolling_restart, serial, upgrade_traffic};
+use crate::run::service::{api, rolling_restart, serial};
 use crate::run::service::{request_trace, user_data};
 use crate::suite::definition::model::{Phase, WorkerSpec};
 
@@ -33,7 +33,7 @@ pub(crate) async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSend
     later_events::prepare(context);
     serial::prepare(context);
     rolling_restart::prepare(context);
-    upgrade_traffic::prepare(&context.unit, context.progress());
+    pacer::start(context);
     feed::start(context);
     api::start(context);
     let runtime = LiveRuntime { context, progress, start_ms: user_data::now_ms() };
@@ -115,6 +115,12 @@ impl Runtime for LiveRuntime<'_> {
         self.context.progress().supervisor.outage.lock().await
     }
 
+    fn end_injections(&self, phase: &Phase) {
+        if self.context.unit.phases.last().is_some_and(|last| last.name == phase.name) {
+            self.context.progress().pacer.end_faults();
+        }
+    }
+
     async fn wait_for_phase_end(&self, phase: &Phase) {
         let phase_end = conditions::wait_for(self.context, &phase.name, &phase.until);
         chaos::during(self.context, &phase.name, phase_end).await;
@@ -143,6 +149,7 @@ impl Runtime for LiveRuntime<'_> {
 
     fn close_records(&self) {
         feed::finish(self.context);
+        pacer::record(self.context);
         if let Some(proxies) = self.context.proxies() {
             proxies.record_frames(&self.context.recorder);
         }

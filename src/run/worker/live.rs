@@ -183,6 +183,12 @@ impl LiveWorker {
         }
     }
 
+    /// Its stdin is closed when the sender is dropped.
+    #[cfg(feature = "servers")]
+    pub(crate) fn take_input(&mut self) -> Option<std::sync::mpsc::Sender<String>> {
+        self.stdin.take()
+    }
+
     /// Closes its stdin after the queued lines have been written.
     pub(crate) fn close_input(&mut self) {
         self.stdin = None;

@@ -212,6 +212,7 @@ pub(crate) fn event_set_of_check(spec: &CheckSpec) -> Option<EventSet> {
         | CheckSpec::Numbers(_)
         | CheckSpec::Lookups(_)
         | CheckSpec::TakesOver(_)
+        | CheckSpec::Load(_)
         | CheckSpec::Survives(_) => None,
     }
 }

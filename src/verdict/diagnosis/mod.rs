@@ -265,7 +265,7 @@ fn volume_cause(
     suspects: &[&str],
     tables: &[&TableChanges],
 ) -> Option<LikelyCause> {
-    if !unit.is_scaled() || trace.all_steps().any(Step::is_failure) {
+    if !unit.is_scaled() || unit.load_check().is_some() || trace.all_steps().any(Step::is_failure) {
         return None;
     }
     let is_restart = |event: &Event| match event {

@@ -4,10 +4,10 @@
 use std::ops::RangeInclusive;
 
 use super::{Receipt, Stages, Unconfirmed, admin, frame, restart, trigger};
+use crate::checks::events::load::{Load, StepLoad};
 use crate::checks::events::outages::{
     ClientSuccess, OutageMetrics, client_successes, measure_outages_in,
 };
-use crate::checks::events::service_pause::ServicePause;
 use crate::checks::fault_windows::stages_of;
 use crate::checks::spec::FaultSpec;
 use crate::checks::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome};
@@ -30,7 +30,9 @@ pub(super) fn confirm(
     let path = scope.path.as_ref().ok_or("the plan has no upgrade path")?;
     restart::check_frame_held(stages)?;
     let is_broker = !spec.target.matches(ServerKind::Postgres);
-    let successes = client_successes(history);
+    // Under steady traffic, the `load` check measures each step, and one figure is enough.
+    let is_paced = history.global_events().any(|event| matches!(event, Event::Paced(_)));
+    let successes = if is_paced { Vec::new() } else { client_successes(history) };
     let mut receipts = Vec::new();
     for container_stages in by_container(stages) {
         let change = VersionChange::from_stages(container_stages)?;
@@ -117,35 +119,30 @@ impl FollowUpResult {
 /// The steps of a unit's upgrades and rollbacks, in order.
 pub(in crate::verdict) fn upgrade_steps(history: &History, scope: &Scope) -> Vec<UpgradeStep> {
     let mut steps: Vec<UpgradeStep> = Vec::new();
-    let mut starts = Vec::new();
+    let load = Load::measure(history, scope);
+    let load_until = |seq: u64| load.as_ref()?.step_ending_at(seq).cloned();
     for fault in &scope.faults {
         let FaultSpec::Swap(spec) = fault else { continue };
         let stages = stages_of(history, &spec.id);
-        let successes = client_successes(history);
+        let successes = if load.is_some() { Vec::new() } else { client_successes(history) };
         let changes = by_container(&stages).flat_map(VersionChange::from_stages);
         for change in changes {
-            starts.push(*change.records.start());
-            steps.push(change.measure(spec, history, &successes));
+            let load = load_until(*change.records.end());
+            steps.push(UpgradeStep { load, ..change.measure(spec, history, &successes) });
         }
         let version = steps.last().map(|step| step.after.clone()).unwrap_or_default();
         for (stages, result) in follow_ups(&stages) {
             let records = stages[0].0..=stages[stages.len() - 1].0;
-            starts.push(*records.start());
             steps.push(UpgradeStep {
                 fault: spec.id.clone(),
                 node: None,
                 before: version.clone(),
                 after: version.clone(),
                 follow_up: Some(result),
+                load: load_until(*records.end()),
                 pauses: measure_outages_in(records, history, &successes),
-                service: None,
             });
         }
-    }
-    // A step's effects on a service last until the next one starts.
-    let ends = starts.iter().skip(1).copied().chain([u64::MAX]);
-    for (step, (start, end)) in steps.iter_mut().zip(starts.iter().zip(ends)) {
-        step.service = ServicePause::measure(history, *start..end);
     }
     steps
 }
@@ -161,9 +158,10 @@ pub(crate) struct UpgradeStep {
     pub(crate) after: String,
     /// Set if no container is replaced. Both versions are then the one that runs.
     pub(crate) follow_up: Option<FollowUpResult>,
+    /// Empty under steady traffic.
     pub(crate) pauses: OutageMetrics,
-    /// Set if the runner has spread a service's events over the steps.
-    pub(crate) service: Option<ServicePause>,
+    /// Set under steady traffic, if the step has ended.
+    pub(crate) load: Option<StepLoad>,
 }
 
 impl UpgradeStep {
@@ -254,7 +252,7 @@ impl<'a> VersionChange<'a> {
             after: self.after.to_owned(),
             follow_up: None,
             pauses: measure_outages_in(self.records.clone(), history, successes),
-            service: None,
+            load: None,
         }
     }
 

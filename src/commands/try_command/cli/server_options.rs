@@ -2,8 +2,10 @@
 
 use clap::Args;
 
+use super::load_options::LoadOptions;
 use crate::commands::option_error::OptionError;
 use crate::commands::try_command::ServiceTest;
+use crate::commands::try_command::rehearsal_load::RehearsalLoad;
 use crate::names::{BrokerKind, ServerKind};
 
 /// Overrides the key of a service file.
@@ -19,6 +21,8 @@ pub(crate) struct ServerOptions {
     /// are also lost. Kafka needs 3 to 5, and Pulsar 2 to 5.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=5))]
     nodes: Option<u32>,
+    #[command(flatten)]
+    load: LoadOptions,
 }
 
 impl ServerOptions {
@@ -37,6 +41,10 @@ impl ServerOptions {
         if test.service.old_version.is_some() {
             return Err(OptionError::AgainstWithUpgrade);
         }
+        if !test.service.is_template {
+            return Err(OptionError::UpgradeWithFixedSamples);
+        }
+        test.service.load = RehearsalLoad::new(self.load.to_spec());
         let servers = [broker.into(), ServerKind::Postgres].into_iter();
         let mut named = servers.filter_map(|server| {
             let old = value.strip_prefix(&format!("{server}="))?;

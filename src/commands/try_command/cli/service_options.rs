@@ -310,6 +310,7 @@ impl ServiceOptions {
             volume: self.volume,
             old_version: None,
             upgrade: None,
+            load: Default::default(),
             nodes: 1,
             is_share_consumer: false,
             consumer,

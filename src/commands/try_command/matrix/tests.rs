@@ -37,6 +37,7 @@ pub(in crate::commands::try_command) fn service(has_roles: bool) -> Service {
         volume: None,
         old_version: None,
         upgrade: None,
+        load: Default::default(),
         nodes: 1,
         is_share_consumer: false,
         deadline_s: 180,

@@ -10,7 +10,7 @@ use crate::suite::definition::model::{PhaseEndCondition, WorkerSpec, WorkloadSub
 use crate::suite::definition::program::ServiceSpec;
 
 pub(super) const FAULT_ID: &str = "fault";
-const PARTITIONS: u32 = 3;
+pub(super) const PARTITIONS: u32 = 3;
 /// Each partition still has queued work after the few events that a rebalance takes.
 const BACKLOG_EVENTS: u32 = 4 * KEYS;
 

@@ -6,6 +6,7 @@ mod builders;
 mod combinations;
 mod delivery;
 pub(super) mod interrupted;
+mod load;
 mod other_paths;
 mod other_topics;
 mod outages;
@@ -188,7 +189,8 @@ impl Scenarios<'_> {
     }
 
     pub(super) fn fault_free(&self) -> Scenario {
-        self.without_fault(FAULT_FREE, "The service runs without faults")
+        let scenario = self.without_fault(FAULT_FREE, "The service runs without faults");
+        if self.service.upgrade.is_some() { self.with_first_poison(scenario) } else { scenario }
     }
 }
 

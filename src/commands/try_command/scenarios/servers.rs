@@ -4,7 +4,6 @@
 use super::builders::FAULT_ID;
 use super::{Candidate, Planned, Scenarios, require};
 use crate::checks::CheckSpec;
-use crate::checks::completion::limits::WITNESS_EVENTS;
 use crate::checks::events::takes_over::TakesOverSpec;
 use crate::checks::spec::FaultSpec;
 use crate::checks::spec::cut::ServerRole;
@@ -19,10 +18,8 @@ use crate::names::{BrokerKind, ServerKind};
 
 /// Longer than the session of a killed Kafka broker, so that another one takes its place.
 const FAILOVER: DurationSpec = DurationSpec::Ms(5000);
-/// Early enough to be in the DLQ when the upgrade begins.
-const EARLY_POISON: u32 = 3;
-/// The time limit grows by this for each broker that is replaced.
-const STEP_SECONDS: u32 = 60;
+/// The traffic that precedes the crash, which then falls into the first step.
+const CRASH_AFTER_SECONDS: u32 = 5;
 
 impl Scenarios<'_> {
     pub(super) fn node_losses(&self) -> Planned {
@@ -84,7 +81,10 @@ impl Scenarios<'_> {
         last_steps.push(FollowUp::RestartServices);
         let upgrade = [(UpgradeSide::New, last_steps)];
         let mut killed = self.with_swaps("upgrade-server-killed", title, server, &upgrade);
-        if let Some(crash) = self.crash(killed.workload.events, true) {
+        // The crash comes in the middle of this many events.
+        let events = 2 * CRASH_AFTER_SECONDS * self.service.load.spec.rate;
+        if let Some(crash) = self.crash(events.max(2 * self.service.events), true) {
+            self.hold_request(&mut killed);
             killed.faults.push(FaultSpec::Interaction(crash));
             scenarios.push(killed);
         }
@@ -94,10 +94,21 @@ impl Scenarios<'_> {
             let sides = sides.map(|side| (side, vec![FollowUp::RestartServices]));
             scenarios.push(self.with_swaps("upgrade-server-rollback", title, server, &sides));
         }
-        scenarios.into_iter().map(Candidate::quick).collect()
+        let with_load = |scenario| Candidate::quick(self.with_load(scenario, server));
+        scenarios.into_iter().map(with_load).collect()
     }
 
-    /// The runner spreads the events that follow the trigger over the steps.
+    /// Begins the upgrade of a broker while a request of the service is open. That pauses the
+    /// service, so the scenarios that measure pauses begin at no particular request.
+    fn hold_request(&self, scenario: &mut Scenario) {
+        if let Some(FaultSpec::Swap(swap)) = scenario.faults.first_mut()
+            && swap.target == ServerRole::Broker
+        {
+            let event = self.undelayed_event();
+            swap.at = self.at_publish(event).or_else(|| self.at_ack(event).ok());
+        }
+    }
+
     fn with_swaps(
         &self,
         id: &str,
@@ -105,12 +116,9 @@ impl Scenarios<'_> {
         server: ServerKind,
         sides: &[(UpgradeSide, Vec<FollowUp>)],
     ) -> Scenario {
-        let mut scenario = self.upgrade_workload(self.without_fault(id, title));
+        let mut scenario = self.without_fault(id, title);
         let mut target = ServerRole::Database;
-        let mut at = None;
         if server != ServerKind::Postgres {
-            let event = self.undelayed_event();
-            at = self.at_publish(event).or_else(|| self.at_ack(event).ok());
             target = ServerRole::Broker;
             scenario.topology.nodes = self.service.nodes;
         }
@@ -121,31 +129,13 @@ impl Scenarios<'_> {
                 to: *side,
                 how: ShutdownMode::Stopped,
                 in_phase: FLOW.to_owned(),
-                at: at.take(),
+                at: None,
                 down_for: DurationSpec::Ms(1000),
                 expects: None,
                 then: follow_ups.clone(),
             }));
-            if let Some(limits) = &mut scenario.limits {
-                let longer_s = limits.deadline_s + scenario.topology.nodes * STEP_SECONDS;
-                limits.deadline_s = longer_s.min(3600);
-            }
         }
         scenario.checks.push(CheckSpec::TakesOver(TakesOverSpec {}));
-        scenario
-    }
-
-    /// As many events as a witness run can repeat, with dead letters before and after the trigger.
-    fn upgrade_workload(&self, mut scenario: Scenario) -> Scenario {
-        let has_poison = self.service.consumer.poison.is_some();
-        if has_poison {
-            scenario = self.with_poison(scenario);
-        }
-        let events = WITNESS_EVENTS as u32;
-        self.lengthen(&mut scenario, events);
-        if has_poison && scenario.workload.events == events {
-            scenario.workload.poison.insert(0, EARLY_POISON);
-        }
         scenario
     }
 
@@ -153,16 +143,10 @@ impl Scenarios<'_> {
     pub(in crate::commands::try_command) fn unrehearsed(&self, server: ServerKind) -> Vec<String> {
         let service = self.service;
         let is_broker = server != ServerKind::Postgres;
-        let has_few_events =
-            self.upgrade_workload(self.fault_free()).workload.events < WITNESS_EVENTS as u32;
         let gaps = [
             (true, "the other faults (run with --upgrade none)"),
             (is_broker && service.nodes == 1, "a rolling upgrade (add --nodes 3)"),
             (service.consumer.poison.is_none(), "dead letters across the upgrade (add --poison)"),
-            (
-                has_few_events || !service.can_hold_back,
-                "traffic in every step (needs one --message and the default producer)",
-            ),
             (server == ServerKind::Pulsar && service.nodes > 1, "an upgrade of ZooKeeper"),
             (
                 !is_broker,
@@ -170,6 +154,7 @@ impl Scenarios<'_> {
             ),
             (true, "TLS, authentication, plugins and the size of your data"),
         ];
-        gaps.into_iter().filter(|(applies, _)| *applies).map(|(_, gap)| gap.to_owned()).collect()
+        let gaps = self.load_gaps().into_iter().chain(gaps);
+        gaps.filter(|(applies, _)| *applies).map(|(_, gap)| gap.to_owned()).collect()
     }
 }

@@ -38,6 +38,8 @@ pub(crate) trait Runtime: Send + Sync {
     async fn start_worker(&self, name: &str) -> Result<(), EnvError>;
     /// While the guard lives, a service that exits is restarted without limit.
     async fn begin_outage(&self) -> MutexGuard<'_, ()>;
+    /// The faults of this phase are over, or have failed.
+    fn end_injections(&self, _phase: &Phase) {}
     /// Returns when the phase's condition is met, at the deadline, or when the unit is halted.
     async fn wait_for_phase_end(&self, phase: &Phase);
     async fn stop_worker(&self, name: &str) -> Result<(), EnvError>;
@@ -116,8 +118,12 @@ impl LifeCycle<'_> {
             fault.injector().before_phase(&phase.name, self.target).await?;
         }
         self.start_workers(phase).await?;
-        let (injected, ()) =
-            tokio::join!(self.inject_during(phase), self.runtime.wait_for_phase_end(phase));
+        let inject = async {
+            let injected = self.inject_during(phase).await;
+            self.runtime.end_injections(phase);
+            injected
+        };
+        let (injected, ()) = tokio::join!(inject, self.runtime.wait_for_phase_end(phase));
         injected?;
         for worker in &phase.stop {
             self.runtime.stop_worker(worker).await?;

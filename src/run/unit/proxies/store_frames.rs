@@ -15,7 +15,7 @@ use crate::run::faults::triggers::interaction::frames;
 use crate::run::service::{consumption, requests, schedule};
 use crate::run::service::{event_trace, request_trace};
 use crate::run::unit::context::UnitContext;
-use crate::run::unit::workload;
+use crate::run::unit::{pacer, workload};
 use crate::servers::proxy::FrameInjection;
 use crate::servers::proxy::store::StoreProxy;
 use crate::servers::stores::opaque;
@@ -71,6 +71,9 @@ impl StoreObserver {
         }
         if context.progress().feed.is_setting_up.load(Ordering::SeqCst) {
             return None;
+        }
+        if let Some(action) = action_of(meaning) {
+            pacer::note_action(context, process, &action, &events);
         }
         if event_trace::is_traced(&context.unit) {
             request_trace::note_store_frame(context, &self.server, process, meaning);

@@ -129,6 +129,7 @@ fn observes(validator: &Validator, check: &CheckSpec, fault: &FaultSpec) -> bool
         CheckSpec::Confirmed(_)
         | CheckSpec::Envelope(_)
         | CheckSpec::TakesOver(_)
+        | CheckSpec::Load(_)
         | CheckSpec::Exercised(_)
         | CheckSpec::GivesUp(_) => false,
         CheckSpec::Survives(spec) => spec.during == fault.id(),
@@ -226,6 +227,7 @@ fn can_fail_without_faults(validator: &Validator, check: &CheckSpec) -> bool {
         | CheckSpec::Envelope(_)
         | CheckSpec::Progress(_)
         | CheckSpec::TakesOver(_)
+        | CheckSpec::Load(_)
         | CheckSpec::GivesUp(_)
         | CheckSpec::Survives(_) => false,
     }

@@ -4,6 +4,7 @@ use super::bounds::Bounds;
 use super::{contradictions, exercised, program};
 use crate::checks::events::dead_letters::DeadLettersSpec;
 use crate::checks::events::gaps::GapsSpec;
+use crate::checks::events::load::MAX_RATE;
 use crate::checks::events::not_redelivered::Since;
 use crate::checks::events::outbox_status::OutboxStatusSpec;
 use crate::checks::events::redelivery_counts::RedeliveryCountsSpec;
@@ -63,6 +64,7 @@ pub(super) fn validate_check(validator: &mut Validator, route: &YamlPath, check:
     }
     match check {
         CheckSpec::State(spec) => program::validate_state_check(validator, route, spec),
+        CheckSpec::Load(spec) => validate_rate(validator, &route.key("rate"), spec.rate),
         CheckSpec::NotAdvanced(spec) => validate_during(validator, route, &spec.during),
         CheckSpec::Survives(spec) => validate_during(validator, route, &spec.during),
         CheckSpec::Progress(spec) => {
@@ -170,7 +172,7 @@ fn why_nothing_to_examine(validator: &Validator, check: &CheckSpec) -> Option<&'
             let can_overlap = groups.any(|name| validator.consumer_processes(Some(name)) >= 2);
             (!can_overlap).then_some("no consumer group or subscription has two or more consumers")
         }
-        CheckSpec::TakesOver(_) => {
+        CheckSpec::TakesOver(_) | CheckSpec::Load(_) => {
             let has_swap = validator.faults().any(|fault| matches!(fault, FaultSpec::Swap(_)));
             (!has_swap).then_some("the scenario has no `swap` fault")
         }
@@ -184,6 +186,12 @@ fn why_nothing_to_examine(validator: &Validator, check: &CheckSpec) -> Option<&'
         }
         _ => None,
     }
+}
+
+fn validate_rate(validator: &mut Validator, route: &YamlPath, rate: u32) {
+    let help = "the runner's proxies would limit a higher rate";
+    let bounds = Bounds { label: "events per second", min: 1, max: MAX_RATE.into(), help };
+    bounds.enforce(validator, route, rate.into());
 }
 
 /// The runner observes a redrive's progress only when a fault interrupts it.

@@ -182,8 +182,10 @@ fn validate_scale(
         format!("`events` is {}: expected fewer than the workload has, and at least 1", size.events)
     } else if !(1..=size.events).contains(&size.keys) {
         format!("`keys` is {}: expected 1 to {}", size.keys, size.events)
-    } else if has_chaos || spec.bad_message_before.is_some() || !workload.poison.is_empty() {
-        String::from("`scaled_from` cannot be used with `chaos`, bad messages or `poison`")
+    } else if has_chaos || spec.bad_message_before.is_some() {
+        String::from("`scaled_from` cannot be used with `chaos` or bad messages")
+    } else if size.group == Some(0) {
+        String::from("`group` is 0: expected at least 1")
     } else if validator.services().any(|service| service.request.is_some()) {
         String::from("`scaled_from` needs a topic instead of `request`")
     } else {

@@ -172,7 +172,11 @@ impl Scenarios<'_> {
 
     fn add_volume(&self, scenario: &mut Scenario, traffic: &Traffic) {
         let events = self.volume();
-        let small = WorkloadSize { events: scenario.workload.events, keys: scenario.workload.keys };
+        let small = WorkloadSize {
+            events: scenario.workload.events,
+            keys: scenario.workload.keys,
+            group: None,
+        };
         scenario.update_state_check(|spec| {
             spec.scaled_from = Some(small);
             // A service may shed load, if it records that.

@@ -1,0 +1,309 @@
+//! Releases the workload of a unit with the `load` check at a steady rate until its faults are
+//! over, and notes when each event is handled.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::mpsc::Sender;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use super::context::UnitContext;
+use super::feed;
+use crate::checks::completion::limits::{REACTION, UPGRADE_CATCH_UP, UPGRADE_STEP_GAP};
+use crate::checks::events::load::LoadSpec;
+use crate::checks::spec::FaultSpec;
+use crate::checks::spec::frame::FrameSelector;
+use crate::evidence::event::trace::TracedAction;
+use crate::evidence::event::traffic::{Milestone, PacedTraffic};
+use crate::evidence::event::{Event, Process};
+use crate::host::wait;
+use crate::names::Role;
+use crate::names::event_id::ordinal_of;
+use crate::plan::Unit;
+use crate::run::service::serial;
+
+const TICK: Duration = Duration::from_millis(10);
+/// Shows the latency between two steps.
+const NODE_GAP: Duration = Duration::from_secs(1);
+/// The best evidence first.
+const MILESTONES: [Milestone; 3] = [Milestone::Effect, Milestone::Ack, Milestone::Delivery];
+
+#[derive(Debug, Default)]
+pub(crate) struct Pacer(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// One entry for each released event.
+    released_us: Vec<u64>,
+    /// For each milestone, when each of those events reached it.
+    reached_us: [Vec<Option<u64>>; 3],
+    effects: usize,
+    /// The events of the workload that the user's producer may get by now.
+    allowed: usize,
+    input: Option<Input>,
+    are_faults_over: bool,
+    is_traffic_over: bool,
+}
+
+/// The standard input of the user's producer. Dropping it closes that.
+#[derive(Debug)]
+struct Input {
+    stdin: Sender<String>,
+    unsent: VecDeque<String>,
+    sent: usize,
+}
+
+impl State {
+    fn write_input(&mut self) {
+        let Some(input) = &mut self.input else { return };
+        while input.sent < self.allowed
+            && let Some(line) = input.unsent.pop_front()
+        {
+            // The supervisor reports a producer that has exited.
+            let _ = input.stdin.send(line);
+            input.sent += 1;
+        }
+        self.input.take_if(|input| input.unsent.is_empty());
+    }
+}
+
+impl Pacer {
+    /// Writes each line to the user's producer when its event is released.
+    pub(crate) fn attach_input(&self, stdin: Sender<String>, lines: VecDeque<String>) {
+        let mut state = self.0.lock();
+        state.input = Some(Input { stdin, unsent: lines, sent: 0 });
+        state.write_input();
+    }
+
+    /// Lets the traffic end, as soon as the consumers have caught up.
+    pub(crate) fn end_faults(&self) {
+        self.0.lock().are_faults_over = true;
+    }
+
+    pub(crate) fn released(&self) -> u32 {
+        self.0.lock().released_us.len() as u32
+    }
+
+    fn release_up_to(&self, ordinal: u32, now_us: u64) {
+        let mut state = self.0.lock();
+        state.allowed = state.allowed.max(ordinal as usize);
+        let count = state.allowed;
+        state.released_us.resize(count, now_us);
+        state.reached_us.iter_mut().for_each(|times_us| times_us.resize(count, None));
+        state.write_input();
+    }
+
+    fn end_traffic(&self) {
+        let mut state = self.0.lock();
+        state.is_traffic_over = true;
+        state.allowed = usize::MAX;
+        state.write_input();
+    }
+
+    fn note(&self, milestone: Milestone, events: &[String], now_us: u64) {
+        let mut state = self.0.lock();
+        for index in events.iter().filter_map(|event| ordinal_of(event)?.checked_sub(1)) {
+            if let Some(time_us) = state.reached_us[milestone as usize].get_mut(index as usize)
+                && time_us.is_none()
+            {
+                *time_us = Some(now_us);
+                state.effects += usize::from(milestone == Milestone::Effect);
+            }
+        }
+    }
+
+    fn to_record(&self, rate: u32) -> PacedTraffic {
+        let state = self.0.lock();
+        let times_us = |milestone: Milestone| &state.reached_us[milestone as usize];
+        let is_seen = |milestone: &Milestone| times_us(*milestone).iter().any(Option::is_some);
+        let milestone = MILESTONES.into_iter().find(is_seen).unwrap_or(Milestone::Effect);
+        let handled_us = times_us(milestone).clone();
+        PacedTraffic { rate, milestone, released_us: state.released_us.clone(), handled_us }
+    }
+}
+
+/// Holds the workload back, before any producer starts.
+pub(crate) fn start(context: &Arc<UnitContext>) {
+    let Some(spec) = context.unit.load_check().cloned() else { return };
+    context.progress().feed.allow_up_to(0);
+    context.spawn(|context| async move {
+        if serial::wait_for_producer(&context).await.is_ok() {
+            warm_up(&context).await;
+            release_steadily(&context, &spec).await;
+        }
+        end_workload(&context).await;
+    });
+}
+
+fn release_up_to(context: &UnitContext, ordinal: u32) {
+    let progress = context.progress();
+    progress.pacer.release_up_to(ordinal, context.recorder.now_us());
+    progress.feed.allow_up_to(progress.pacer.released());
+}
+
+fn is_interrupted(context: &UnitContext) -> bool {
+    let progress = context.progress();
+    progress.halt_reason().is_some() || progress.pacer.0.lock().are_faults_over
+}
+
+/// The first event goes alone, so that the start of the producer builds up no backlog. A fault that
+/// waits for the frame of an event also gets no later one, which could share that frame.
+async fn warm_up(context: &UnitContext) {
+    let progress = context.progress();
+    release_up_to(context, 1);
+    let has_arrived = || progress.events_received() > 0 || progress.pacer.0.lock().effects > 0;
+    wait::is_met_by(Instant::now() + REACTION, TICK, has_arrived).await;
+    let Some((fault, event)) = frame_trigger(&context.unit) else { return };
+    release_up_to(context, event);
+    let has_begun = || progress.is_triggered(fault) || is_interrupted(context);
+    wait::is_met_by(context.deadline.clone(), TICK, has_begun).await;
+}
+
+/// The first fault and its event, if it starts at a frame of that event.
+fn frame_trigger(unit: &Unit) -> Option<(&str, u32)> {
+    let FaultSpec::Swap(swap) = unit.faults.first()? else { return None };
+    let FrameSelector::Event(event) = swap.at.as_ref()?.which else { return None };
+    Some((swap.id.as_str(), event))
+}
+
+async fn release_steadily(context: &UnitContext, spec: &LoadSpec) {
+    let progress = context.progress();
+    let events = context.unit.workload.events;
+    let began = Instant::now();
+    let first = progress.pacer.released();
+    let mut faults_ended: Option<Instant> = None;
+    while progress.pacer.released() < events && progress.halt_reason().is_none() {
+        wait::sleep_until(Instant::now() + TICK).await;
+        let due = u128::from(first) + began.elapsed().as_millis() * u128::from(spec.rate) / 1000;
+        release_up_to(context, due.min(events.into()) as u32);
+        context.deadline.note_progress();
+        if is_interrupted(context) {
+            let since_faults = faults_ended.get_or_insert_with(Instant::now).elapsed();
+            if has_settled(context, spec, since_faults) {
+                return;
+            }
+        }
+    }
+}
+
+/// Whether the consumers have worked normally since a step, or had enough time to.
+fn has_settled(context: &UnitContext, spec: &LoadSpec, since_step: Duration) -> bool {
+    let limit_ms = spec.max_catch_up.and_then(|limit| limit.to_millis(None)).unwrap_or(0);
+    let longest = UPGRADE_CATCH_UP.max(Duration::from_millis(limit_ms) + UPGRADE_STEP_GAP);
+    let progress = context.progress();
+    // A skipped event has no effect, and a service that stores its own offsets has no ACK.
+    let destinations = context.names.destinations.len().max(1) as u64;
+    let acknowledged = progress.event_counts().acknowledged / destinations;
+    let effects = progress.pacer.0.lock().effects as u64;
+    let backlog = u64::from(progress.pacer.released()).saturating_sub(effects.max(acknowledged));
+    since_step >= longest || since_step >= UPGRADE_STEP_GAP && backlog <= u64::from(spec.rate)
+}
+
+/// The `state` check needs every event that its fault-free runs had.
+async fn end_workload(context: &UnitContext) {
+    let progress = context.progress();
+    context.deadline.note_milestone();
+    if context.unit.state_check().is_none() {
+        let is_sent = || {
+            progress.feed.planned_count() >= progress.pacer.released()
+                || progress.halt_reason().is_some()
+        };
+        wait::is_met_by(context.deadline.clone(), TICK, is_sent).await;
+        progress.feed.end_early();
+    }
+    progress.feed.allow_up_to(u32::MAX);
+    progress.pacer.end_traffic();
+}
+
+pub(crate) async fn pause_between_nodes(context: &UnitContext) {
+    if context.unit.load_check().is_some() {
+        context.deadline.note_milestone();
+        wait::sleep_until(Instant::now() + NODE_GAP).await;
+    }
+}
+
+/// Lets the traffic run on the servers as they are, until the consumers have caught up. The next
+/// version then gets data that they have written to this one.
+pub(crate) async fn let_settle(context: &UnitContext) {
+    let Some(spec) = context.unit.load_check() else { return };
+    let progress = context.progress();
+    let began = Instant::now();
+    let is_over = || {
+        let is_traffic_over = progress.pacer.0.lock().is_traffic_over;
+        is_traffic_over || has_settled(context, spec, began.elapsed())
+    };
+    context.deadline.note_milestone();
+    wait::is_met_by(context.deadline.clone(), TICK, is_over).await;
+}
+
+/// Notes what the proxy saw a process do with these events.
+pub(crate) fn note_action(
+    context: &UnitContext,
+    process: &Process,
+    action: &TracedAction,
+    events: &[String],
+) {
+    let milestone = match action {
+        TracedAction::Commit | TracedAction::Publish => Milestone::Effect,
+        TracedAction::Ack | TracedAction::OffsetCommit => Milestone::Ack,
+        _ => return,
+    };
+    note(context, process, milestone, events);
+}
+
+pub(crate) fn note(
+    context: &UnitContext,
+    process: &Process,
+    milestone: Milestone,
+    events: &[String],
+) {
+    if context.unit.load_check().is_some() && context.role(process) == Some(Role::Consumer) {
+        context.progress().pacer.note(milestone, events, context.recorder.now_us());
+    }
+}
+
+/// Records the times of the released events, if they were the ones that the producer waited for.
+pub(crate) fn record(context: &UnitContext) {
+    let unit = &context.unit;
+    let mut producers = unit.workers.values().filter(|spec| spec.role == Role::Producer);
+    let has_followed = unit.takes_requests()
+        || producers.all(|spec| spec.program.is_some() || feed::streams_to(context, spec));
+    if let Some(spec) = unit.load_check().filter(|_| has_followed) {
+        context.recorder.record(Event::Paced(context.progress().pacer.to_record(spec.rate)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::{TryRecvError, channel};
+
+    use super::*;
+    use crate::names::event_id::event_id;
+
+    #[test]
+    fn the_users_producer_gets_each_line_when_it_is_released_and_then_the_end() {
+        let pacer = Pacer::default();
+        let (stdin, lines) = channel();
+        pacer.release_up_to(1, 0);
+        pacer.attach_input(stdin, ["a", "b", "c"].map(String::from).into());
+        pacer.release_up_to(2, 0);
+        assert_eq!(Vec::from_iter(lines.try_iter()), ["a", "b"]);
+        pacer.end_traffic();
+        assert_eq!(lines.try_recv().as_deref(), Ok("c"));
+        assert_eq!(lines.try_recv(), Err(TryRecvError::Disconnected));
+    }
+
+    #[test]
+    fn the_record_has_the_first_time_of_the_best_milestone() {
+        let pacer = Pacer::default();
+        pacer.release_up_to(2, 5);
+        pacer.note(Milestone::Ack, &[event_id(1), event_id(2)], 6);
+        assert_eq!(pacer.to_record(1).milestone, Milestone::Ack);
+        for now_us in [7, 8] {
+            pacer.note(Milestone::Effect, &[event_id(2), event_id(3)], now_us);
+        }
+        let traffic = pacer.to_record(1);
+        assert_eq!((traffic.released_us, traffic.handled_us), (vec![5, 5], vec![None, Some(7)]));
+    }
+}
