@@ -2,7 +2,6 @@
 //! one. If it works there, the old version gets a second attempt.
 
 use super::ServiceTest;
-use super::behaviour::Behaviour;
 use super::discovery::Discovery;
 use super::error::PlanError;
 use crate::commands::runner::stages::FinishedStages;
@@ -43,9 +42,8 @@ impl NewVersionRuns {
 
     pub(super) fn plan_runs(&mut self, finished: &FinishedStages) -> Result<Plan, PlanError> {
         let test = &self.test;
-        // Both versions must get the same workload, so this is the rehearsal without its steps.
-        let candidates = test.scenarios(&Behaviour::typical(&test.service)).candidates();
-        let mut scenario = candidates.into_iter().next().ok_or(PlanError::NoCell)?.scenario;
+        // Both versions must get the same workload, so this is the first scenario without faults.
+        let mut scenario = test.draft_scenarios()?.into_iter().next().ok_or(PlanError::NoCell)?;
         scenario.faults.clear();
         scenario.checks.retain(|check| !CHECKS_OF_STEPS.contains(&check.name()));
         let draft = test.plan_unsaved(&test.workspace, &[scenario])?.plan;
