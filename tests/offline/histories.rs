@@ -148,7 +148,9 @@ fn every_check_has_cases_for_all_three_results() {
     }
     // `state` compares three histories; `src/checks/service/tests.rs` covers its three results.
     // `exercised` never fails; `src/checks/events/exercised/tests.rs` covers its other results.
-    for check in check_names().into_iter().filter(|name| !["state", "exercised"].contains(name)) {
+    // `load` needs times; `src/checks/events/load/tests.rs` covers its three results.
+    let covered_elsewhere = ["state", "exercised", "load"];
+    for check in check_names().into_iter().filter(|name| !covered_elsewhere.contains(name)) {
         assert!(covered.contains(check), "{check} has no cases");
     }
 }

@@ -5,7 +5,6 @@ use std::io::BufReader;
 use std::process::{Command, Stdio};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use ackproof::internals::{Event, FaultStage, History};
 use nix::sys::signal::Signal;
 
 use crate::binary::{run, spawn_ackproof};
@@ -115,18 +114,7 @@ fn a_service_gets_events_while_each_node_of_its_upgrade_is_down() {
     let output = command.output().expect("ackproof runs");
     assert!(output.status.success(), "{output:?}");
 
-    let name = "try.upgrade-server-rollback@pulsar-4.2.4-to-5.0.2+pulsar.ndjson";
-    let history = History::read(&project.path().join("try/out/histories").join(name));
-    let mut events_by_outage = Vec::new();
-    let mut events_so_far = 0;
-    for event in history.expect("a history").events() {
-        events_so_far += u32::from(matches!(event, Event::Released { .. }));
-        let Event::Fault(fault) = event else { continue };
-        match fault.stage {
-            FaultStage::ServerDown { .. } => events_so_far = 0,
-            FaultStage::Healed { .. } => events_by_outage.push(events_so_far),
-            _ => {}
-        }
-    }
-    assert!(events_by_outage.len() >= 8 && !events_by_outage.contains(&0), "{events_by_outage:?}");
+    // The check `load` passes only if each of its steps had traffic.
+    let report = std::fs::read_to_string(project.path().join("try/out/report.json"));
+    assert!(report.expect("a report").contains("in 10 steps, an event waited at most"));
 }
