@@ -106,6 +106,9 @@ def evidence_gaps(cell: Json, plan: Json) -> list[str]:
     # Fault-free runs that fail, or cannot be compared, end the run before its control.
     if cell["scenario"] == "try/fault-free" and cell["outcome"] != "pass":
         return []
+    # A service that does not start after an upgrade ends the scenario before its later steps.
+    if cell["outcome"] == "fail" and cell["reason"].startswith("after the change to "):
+        return []
     subject_id = next(entry["subject"] for entry in plan["cells"] if entry["id"] == cell["id"])
     subject = next(unit for unit in plan["units"] if unit["id"] == subject_id)
     planned_faults = len(subject["faults"])
