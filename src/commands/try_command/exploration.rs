@@ -357,6 +357,7 @@ impl Exploration {
         }
         self.test.service.aim(&histories);
         let behaviour = Behaviour::of(&self.test.service, &histories);
+        self.test.service.load.fit_to(behaviour.time_per_event);
         if let Some(port) = behaviour.fixed_port
             && !self.test.service.consumer.single_instance
         {

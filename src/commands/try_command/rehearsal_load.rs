@@ -1,6 +1,8 @@
 //! The traffic of `try --upgrade`. The fault-free runs need the same events as a scenario, so their
 //! number is chosen beforehand. A scenario whose steps outlast them runs again with more.
 
+use std::time::Duration;
+
 use crate::checks::events::load::{Load, LoadSpec};
 use crate::commands::runner::stages::FinishedStages;
 use crate::names::identity::UnitId;
@@ -16,19 +18,28 @@ const SPARE_SECONDS: u32 = 40;
 #[derive(Debug, Clone)]
 pub(crate) struct RehearsalLoad {
     pub(super) spec: LoadSpec,
+    is_rate_given: bool,
     /// How long the steps have taken, if that was longer than their traffic.
     measured_s: u32,
 }
 
 impl Default for RehearsalLoad {
     fn default() -> Self {
-        Self::new(LoadSpec::without_limits(DEFAULT_RATE))
+        Self::new(LoadSpec::without_limits(DEFAULT_RATE), false)
     }
 }
 
 impl RehearsalLoad {
-    pub(super) fn new(spec: LoadSpec) -> Self {
-        Self { spec, measured_s: 0 }
+    pub(super) fn new(spec: LoadSpec, is_rate_given: bool) -> Self {
+        Self { spec, is_rate_given, measured_s: 0 }
+    }
+
+    /// The default rate leaves a slow service half of its time to catch up.
+    pub(super) fn fit_to(&mut self, time_per_event: Duration) {
+        if !self.is_rate_given {
+            let half_capacity = 500 / time_per_event.as_millis().max(1);
+            self.spec.rate = (half_capacity as u32).clamp(1, DEFAULT_RATE);
+        }
     }
 
     /// Enough events for this many steps. Those that were measured without traffic may take longer.
@@ -85,8 +96,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn only_the_default_rate_is_lowered_for_a_slow_service() {
+        for (is_given, ms, rate) in
+            [(false, 0, 10), (false, 250, 2), (false, 900, 1), (true, 900, 10)]
+        {
+            let mut load = RehearsalLoad::new(LoadSpec::without_limits(10), is_given);
+            load.fit_to(Duration::from_millis(ms));
+            assert_eq!(load.spec.rate, rate, "{ms} ms");
+        }
+    }
+
+    #[test]
     fn the_events_outlast_the_expected_steps_and_then_the_measured_ones() {
-        let mut load = RehearsalLoad::new(LoadSpec::without_limits(200));
+        let mut load = RehearsalLoad::new(LoadSpec::without_limits(200), true);
         assert_eq!(load.events(8), 200 * 200);
         load.measured_s = 300;
         assert_eq!(load.events(8), 200 * 490);

@@ -4,11 +4,12 @@ use clap::{Args, value_parser};
 
 use crate::checks::events::load::{LoadSpec, MAX_RATE};
 use crate::checks::spec::duration::DurationSpec;
-use crate::commands::try_command::rehearsal_load::DEFAULT_RATE;
+use crate::commands::try_command::rehearsal_load::{DEFAULT_RATE, RehearsalLoad};
 
 #[derive(Debug, Default, Args)]
 pub(crate) struct LoadOptions {
-    /// Publish this many events a second throughout an upgrade [default: 10].
+    /// Publish this many events a second throughout an upgrade. Defaults to 10, or to fewer for a
+    /// slow service.
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=i64::from(MAX_RATE)))]
     rate: Option<u32>,
     /// Fail an upgrade in which an event waits longer than this for its effect, such as `10s`.
@@ -23,9 +24,11 @@ pub(crate) struct LoadOptions {
 }
 
 impl LoadOptions {
-    pub(super) fn to_spec(&self) -> LoadSpec {
+    pub(super) fn to_load(&self) -> RehearsalLoad {
         let Self { rate, max_pause, max_p99, max_catch_up } = *self;
-        LoadSpec { rate: rate.unwrap_or(DEFAULT_RATE), max_pause, max_p99, max_catch_up }
+        let spec =
+            LoadSpec { rate: rate.unwrap_or(DEFAULT_RATE), max_pause, max_p99, max_catch_up };
+        RehearsalLoad::new(spec, rate.is_some())
     }
 }
 

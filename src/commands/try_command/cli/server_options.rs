@@ -5,7 +5,6 @@ use clap::Args;
 use super::load_options::LoadOptions;
 use crate::commands::option_error::OptionError;
 use crate::commands::try_command::ServiceTest;
-use crate::commands::try_command::rehearsal_load::RehearsalLoad;
 use crate::names::{BrokerKind, ServerKind};
 
 /// Overrides the key of a service file.
@@ -44,7 +43,7 @@ impl ServerOptions {
         if !test.service.is_template {
             return Err(OptionError::UpgradeWithFixedSamples);
         }
-        test.service.load = RehearsalLoad::new(self.load.to_spec());
+        test.service.load = self.load.to_load();
         let servers = [broker.into(), ServerKind::Postgres].into_iter();
         let mut named = servers.filter_map(|server| {
             let old = value.strip_prefix(&format!("{server}="))?;
