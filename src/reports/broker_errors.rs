@@ -1,4 +1,5 @@
-//! Groups the ERROR and FATAL lines of the saved broker logs. They never affect a verdict.
+//! Groups the ERROR and FATAL lines of the saved broker logs, without those that the runner is
+//! known to cause. They never affect a verdict.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,8 +20,18 @@ const MAX_LINE_BYTES: u64 = 64 * 1024;
 const MAX_LOG_BYTES: u64 = 256 * 1024 * 1024;
 /// Lines are grouped by this many words without digits, starting at the log level.
 const KEY_WORD_COUNT: usize = 10;
-/// Every new bookie logs this as an error.
-const FIRST_START_OF_A_BOOKIE: &str = "(this is okay if it is the first time starting this bookie";
+/// Parts of the errors that the runner causes itself, which say nothing about the broker.
+const CAUSED_BY_THE_RUNNER: [&str; 6] = [
+    // It starts new bookies, and restarts a standalone server on its data.
+    "(this is okay if it is the first time starting this bookie",
+    "Ledger root path: /ledgers already exists",
+    // It deletes the namespace of each unit, with ledgers that are still open.
+    "Failed to delete namespace",
+    "Failed to read metadata from store",
+    // It stops bookies.
+    "Bookie handle is not available",
+    "(probably bookie is down)",
+];
 
 /// Similar log lines, with the first of them as the example.
 #[derive(Debug)]
@@ -112,12 +123,11 @@ fn error_message(line: &str) -> Option<&str> {
     if !line.trim_start_matches('[').starts_with(|c: char| c.is_ascii_digit()) {
         return None;
     }
-    if line.contains(FIRST_START_OF_A_BOOKIE) {
-        return None;
-    }
     let levels = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"];
     let level = line.split(' ').find(|word| levels.contains(word))?;
-    matches!(level, "ERROR" | "FATAL").then_some(line[line.find(level)?..].trim_end())
+    let is_expected = || CAUSED_BY_THE_RUNNER.iter().any(|part| line.contains(part));
+    let is_listed = level == "FATAL" || (level == "ERROR" && !is_expected());
+    is_listed.then_some(line[line.find(level)?..].trim_end())
 }
 
 #[cfg(test)]
@@ -130,6 +140,7 @@ mod tests {
             [2026-01-02 03:04:05,007] ERROR [Broker id=1] Cannot append to orders-0\n\
             \tlevel = ERROR \n\
             2026-01-02 ERROR No mark (this is okay if it is the first time starting this bookie\n\
+            2026-01-02 ERROR v2.Namespaces - [null] Failed to delete namespace public/ap-7-u000\n\
             [2026-01-02 03:04:05,008] ERROR [Broker id=2] Cannot append to orders-13\n\
             2026-01-02T03:04:05,009 [main] FATAL a.Bookie - Shutting down";
         let mut errors = BrokerErrors::default();
@@ -139,6 +150,6 @@ mod tests {
         let groups: Vec<_> =
             groups.map(|group| (group.count, &*group.location, &*group.example)).collect();
         let append = (2, "log:2", "ERROR [Broker id=1] Cannot append to orders-0");
-        assert_eq!(groups, [(1, "log:6", "FATAL a.Bookie - Shutting down"), append]);
+        assert_eq!(groups, [(1, "log:7", "FATAL a.Bookie - Shutting down"), append]);
     }
 }
