@@ -321,7 +321,9 @@ fn run_details(report: &RunReport, workers: &[WorkerRun]) -> Html {
                     dt { (server.kind) " " (escape_line(&server.pin)) }
                     dd {
                         (escape_line(&server.image)) " (" (escape_line(&server.source))
-                        "), ready after " (format_seconds(server.boot_ms)) " "
+                        ")"
+                        @if server.boot_ms > 0 { ", ready after " (format_seconds(server.boot_ms)) }
+                        " "
                         code { (escape_line(&server.digest)) }
                     }
                 }

@@ -19,7 +19,8 @@ pub(crate) struct Checkpoint {
 
 impl Checkpoint {
     pub(super) fn add_servers<const N: usize>(&mut self, servers: [&Server; N]) {
-        for server in servers.map(server_run) {
+        let upgraded = servers.into_iter().filter_map(upgraded_run);
+        for server in servers.map(server_run).into_iter().chain(upgraded) {
             if !self.servers.contains(&server) {
                 self.servers.push(server);
             }
@@ -36,6 +37,20 @@ pub(super) fn server_run(server: &Server) -> ServerRun {
         source: server.image.source.to_owned(),
         boot_ms: server.boot_ms,
     }
+}
+
+/// The version that the server is upgraded to. It has no time to boot, because a fault starts it.
+fn upgraded_run(server: &Server) -> Option<ServerRun> {
+    let pin = server.key.then.as_ref()?;
+    let image = server.first_node().image_of(pin)?;
+    Some(ServerRun {
+        kind: server.key.kind,
+        pin: pin.clone(),
+        image: image.name.clone(),
+        digest: image.digest.clone(),
+        source: image.source.to_owned(),
+        boot_ms: 0,
+    })
 }
 
 /// The condition and the milliseconds of each wait in a history, longest first.

@@ -274,6 +274,11 @@ impl Node {
         drop(self.replacing.lock().await);
     }
 
+    /// The image of one of the versions that it will run.
+    pub(crate) fn image_of(&self, pin: &str) -> Option<&ResolvedImage> {
+        self.config.images.get(pin)
+    }
+
     /// Adds the digest of the current image to the description of the server's software.
     pub(crate) fn append_image_digest(&self, artifact: Option<String>) -> Option<String> {
         let image = self.config.images.get(&self.containers().last()?.spec().pin)?;
