@@ -1,7 +1,7 @@
 // Takes folders with an index.html of a run, and the Chromium to open them with (CHROMIUM).
 // Leaves one line for each thing that is wrong and exit code 1, or 0; with SHOTS=DIR pictures too.
 // It must never load anything but those files: the page needs no network, and none is allowed.
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { basename, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -9,6 +9,7 @@ import { pathToFileURL } from "node:url";
 import { launch } from "puppeteer-core";
 
 import { checkConformancePage } from "./conformance.test.js";
+import { checkPrintedRehearsal, checkRehearsalPage, isRehearsalPage } from "./rehearsal.test.js";
 import { checkServicePage, isServicePage } from "./service.test.js";
 
 const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
@@ -50,9 +51,9 @@ async function accessible(page, look) {
 /** From the grid to the cell, and from its finding to the event in the timeline. */
 async function follow(page, script) {
   const how = script ? "with JavaScript" : "without JavaScript";
-  if (await isServicePage(page)) {
-    return checkServicePage(page, (holds, problem) => expect(holds, `${page.url()} ${how}: ${problem}`));
-  }
+  const expectHere = (holds, problem) => expect(holds, `${page.url()} ${how}: ${problem}`);
+  if (await isRehearsalPage(page)) await checkRehearsalPage(page, expectHere);
+  if (await isServicePage(page)) return checkServicePage(page, expectHere);
   const failure = await page.$(".grid a:has(.fail)");
   if (!failure) return false;
   const section = await failure.evaluate((link) => link.hash);
@@ -100,6 +101,11 @@ async function filter(page) {
 
 /** On paper nobody can open a section: every cell is there as a whole. */
 async function print(page, name) {
+  if (await isRehearsalPage(page)) {
+    const pdf = await checkPrintedRehearsal(page, (holds, problem) => expect(holds, `${name}: ${problem}`));
+    if (SHOTS) writeFileSync(`${SHOTS}/${name}.pdf`, pdf);
+    return;
+  }
   await page.emulateMediaType("print");
   const folded = await page.$$eval("details > :not(summary)", (all) => all.filter((own) => !own.checkVisibility()).length);
   expect(folded === 0, `${name}: ${folded} sections are missing on paper`);

@@ -6,7 +6,7 @@
 /** @typedef {import("puppeteer-core").Page} Page */
 /** @typedef {(holds: boolean, problem: string) => void} Expect */
 
-const INTERNAL_TERMS = /die_before|die_after|system-breaking|\+rdkafka|rdkafka \d|attested|worker rust|\bcells?\b/;
+const INTERNAL_TERMS = /die_before|die_after|system-breaking|\+rdkafka|\brdkafka \d|attested|worker rust|\bcells?\b/;
 
 /**
  * @param {Page} page
@@ -70,7 +70,8 @@ export async function checkServicePage(page, expect) {
     ".card h3",
     (heading) => heading.getBoundingClientRect().bottom < window.innerHeight,
   );
-  expect(isFirst, "no finding is on the first screen");
+  // A rehearsal starts with its decision.
+  expect(isFirst || (await page.$("#decision")) !== null, "no finding is on the first screen");
   for (const link of [".matrix a:has(.pass)", ".matrix a:has(.fail)"]) {
     if (await page.$(link)) await follow(page, link, expect);
   }

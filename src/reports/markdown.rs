@@ -1,6 +1,7 @@
 //! Renders `summary.md` for the summary page of a CI job. It is GitHub-flavoured Markdown that
 //! also reads well as plain text. External text is escaped, so that it cannot become markup.
 
+mod rehearsal;
 mod service;
 
 use std::collections::BTreeSet;
@@ -19,7 +20,10 @@ use crate::verdict::{CellReport, RunReport, WorkerRun};
 const MAX_VALUE_CHARS: usize = 300;
 
 pub fn render(report: &RunReport, diagnostics: &Diagnostics) -> String {
-    let mut parts = vec![header(report, diagnostics)];
+    let mut parts = match diagnostics.rehearsal() {
+        Some(page) => rehearsal::sections(page),
+        None => vec![header(report, diagnostics)],
+    };
     if let Some(result) = &diagnostics.service {
         parts.extend(service::sections(result));
     } else {

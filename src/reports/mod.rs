@@ -6,6 +6,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
+use self::service::rehearsal::Rehearsal;
 use self::service::result::ServiceResult;
 use crate::verdict::RunReport;
 use crate::verdict::series::TimeSeries;
@@ -62,6 +63,10 @@ pub struct Diagnostics {
 impl Diagnostics {
     pub fn with_logs(logs: html::Logs) -> Self {
         Self { logs, ..Self::default() }
+    }
+
+    fn rehearsal(&self) -> Option<&Rehearsal> {
+        self.service.as_ref()?.rehearsal.as_ref()
     }
 }
 

@@ -82,7 +82,7 @@ fn plan_with_services(dir: &Path, shard: &str) -> Option<Plan> {
 }
 
 /// The image and the command of the consumer, or else of another service.
-fn service_name(unit: &Unit) -> Option<String> {
+pub(super) fn service_name(unit: &Unit) -> Option<String> {
     let services = unit.workers.values().filter(|worker| worker.program.is_some());
     let program = services.min_by_key(|worker| worker.role != Role::Consumer)?.program.as_ref()?;
     let compose_service = program.compose.iter().map(|compose| &compose.service);

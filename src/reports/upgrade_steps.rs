@@ -1,5 +1,6 @@
 //! Lists the downtime of each step of a rolling upgrade under traffic.
 
+use super::service::rehearsal::steps::listed_steps;
 use super::wording::format_seconds;
 use crate::checks::events::load::StepLoad;
 use crate::checks::format_count;
@@ -39,23 +40,12 @@ fn describe_load(load: &StepLoad) -> String {
     }
 }
 
-/// One line for each step that a service went through, from the first scenario that has it.
+/// One line for each measured step that a service went through, with the figures of the table.
 pub(super) fn of_service(report: &RunReport) -> Vec<String> {
-    let mut listed = Vec::new();
-    let mut lines = Vec::new();
-    for step in report.cells.iter().flat_map(|cell| &cell.notes.upgrade_steps) {
-        let UpgradeStep { before, after, .. } = step;
-        let Some(load) = &step.load else { continue };
-        // A refused version has no step to measure.
-        let is_refused = before == after && step.follow_up.is_none();
-        let title = step.title();
-        if listed.contains(&title) || is_refused {
-            continue;
-        }
-        listed.push(title.clone());
-        let wait = describe_load(load);
+    let line = |(_, step): (_, &UpgradeStep)| {
+        let load = step.load.as_ref().filter(|_| !step.is_refused())?;
         let restarts = format_count(load.restarts, "restart");
-        lines.push(format!("{title}: {wait}, {restarts} of the service"));
-    }
-    lines
+        Some(format!("{}: {}, {restarts} of the service", step.title(), describe_load(load)))
+    };
+    listed_steps(report).into_iter().filter_map(line).collect()
 }

@@ -7,6 +7,7 @@ use super::exploration::Exploration;
 use super::matrix::{Combination, Matrix, Obstacle, Setting, Status, is_effect};
 use super::scenarios::Scenarios;
 use super::selection::{Choice, Entry, full_names};
+use super::server_upgrade::ServerUpgrade;
 use super::steps::MAX_REPETITIONS;
 use crate::checks::format_count;
 use crate::commands::generated::scenario::CONSUMER;
@@ -43,6 +44,7 @@ impl Exploration {
                 .iter()
                 .flat_map(|old| old.accepted.clone())
                 .collect(),
+            upgrade: test.service.upgrade.as_ref().map(ServerUpgrade::facts),
             options_sha256: Some(self.options_sha256.clone()),
             ..ServiceFacts::default()
         }
@@ -112,7 +114,9 @@ impl Coverage<'_> {
     pub(super) fn gaps(&self) -> Vec<String> {
         if let Some(upgrade) = &self.scenarios.service.upgrade {
             let unrehearsed = self.scenarios.unrehearsed(upgrade.server).into_iter();
-            return unrehearsed.chain(self.unread_stores()).collect();
+            let unreached = self.scenarios.behaviour.unreached.iter();
+            let unreached = unreached.map(|id| format!("{id} ({UNREACHED})"));
+            return unreached.chain(unrehearsed).chain(self.unread_stores()).collect();
         }
         let mut reasons = self.scenarios.missing_workloads();
         for matrix in self.matrices() {

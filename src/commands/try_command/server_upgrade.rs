@@ -1,10 +1,15 @@
 //! The versions of `try --upgrade`, and the pins file that gives its suite their upgrade path.
 
+mod shown_command;
+
 use serde_json::json;
 
+use self::shown_command::shown_command;
 use super::ServiceTest;
+use crate::commands::arguments::command_line;
 use crate::commands::planning::defaults::DEFAULT_SET;
 use crate::names::ServerKind;
+use crate::reports::service::facts::UpgradeFacts;
 use crate::suite;
 use crate::suite::definition::pins::is_pin;
 use crate::suite::definition::server_pin;
@@ -36,6 +41,15 @@ pub(crate) enum UpgradeError {
 }
 
 impl ServerUpgrade {
+    pub(super) fn facts(&self) -> UpgradeFacts {
+        UpgradeFacts {
+            server: self.server,
+            from: self.from.clone(),
+            to: server_pin::version(&self.to).to_owned(),
+            command: shown_command(&command_line()),
+        }
+    }
+
     pub(super) fn paths_file(&self) -> String {
         let Self { server, from, to } = self;
         let path = json!({"server": server, "from": from, "to": server_pin::version(to)});

@@ -1,10 +1,12 @@
-//! Plots a long unit's throughput, backlog and latency as inline SVG, with its faults shaded.
+//! Plots throughput, backlog and latency as inline SVG, with the faults of a long unit or the steps
+//! of an upgrade shaded.
 
 use std::collections::BTreeMap;
 
 use maud::{Html, html};
 
 use crate::reports::long_runs::{self, format_clock};
+use crate::reports::service::rehearsal::steps::{BACKLOG_TITLE, LATENCY_TITLE, Plot};
 use crate::reports::text::escape_line;
 use crate::verdict::CellReport;
 use crate::verdict::series::{IntervalValues, TimeSeries};
@@ -13,6 +15,8 @@ const LEFT: f64 = 64.0;
 const TOP: f64 = 10.0;
 const WIDTH: f64 = 900.0;
 const HEIGHT: f64 = 110.0;
+/// The room above a panel of an upgrade's plot, for the numbers of the steps or for its title.
+const LABEL_HEIGHT: f64 = 18.0;
 /// With more faults than this, neighbouring ones share a band.
 const MAX_SEPARATE_BANDS: usize = 200;
 
@@ -47,6 +51,46 @@ pub(super) fn render(cell: &CellReport, series: &TimeSeries) -> Html {
     }
 }
 
+/// Latency above backlog, on one time axis. Each step is a band with its number.
+pub(super) fn upgrade(plot: &Plot) -> Html {
+    let x = |ms: u64| (LEFT + WIDTH * (ms as f64 / plot.span_ms as f64).min(1.0)).round();
+    let panel_height = LABEL_HEIGHT + TOP + HEIGHT;
+    let bottom = LABEL_HEIGHT + 2.0 * panel_height;
+    let span_s = plot.span_ms / 1000;
+    let tick_s = time_step(span_s);
+    let panels = [(LATENCY_TITLE, &plot.latency_ms), (BACKLOG_TITLE, &plot.backlog)];
+    let title = "Latency and backlog over time, with the steps shaded";
+    html! {
+        figure.plot {
+            div.scroll tabindex="0" role="group" aria-label=(title) {
+                svg viewBox={ "0 0 1000 " (bottom + 24.0) } role="img" aria-label=(title) {
+                    @for mark in &plot.marks {
+                        @let from = x(mark.time_ms.start);
+                        @let width = (x(mark.time_ms.end) - from).max(3.0) - 1.0;
+                        rect x=(from) y=(LABEL_HEIGHT) width=(width) height=(2.0 * panel_height) {
+                            title { (escape_line(&mark.title)) }
+                        }
+                        text x=(from + width / 2.0) y=(LABEL_HEIGHT - 4.0) { (mark.number) }
+                    }
+                    @for (index, (name, values)) in panels.into_iter().enumerate() {
+                        @let offset = 2.0 * LABEL_HEIGHT + index as f64 * panel_height;
+                        @let peak = values.iter().flatten().copied().max().unwrap_or(0);
+                        @let (step, top) = value_axis(peak);
+                        g transform={ "translate(0 " (offset) ")" } {
+                            text.name x=(LEFT) y="2" { (name) }
+                            (value_rules(step, top))
+                            path.line0 d=(svg_path(values, top)) {}
+                        }
+                    }
+                    @for second in (0..=span_s / tick_s).map(|nth| nth * tick_s) {
+                        text x=(x(second * 1000)) y=(bottom + 18.0) { (format_clock(second)) }
+                    }
+                }
+            }
+        }
+    }
+}
+
 fn fault_bands(cell: &CellReport, series: &TimeSeries) -> Vec<FaultBand> {
     let span_us = series.interval_s as f64 * series.backlog.len() as f64 * 1e6;
     let x = |at_us: u64| {
@@ -77,9 +121,8 @@ fn plot(title: &str, lines: &[(&str, &IntervalValues)], bands: &[FaultBand], spa
     let Some(peak) = lines.iter().flat_map(|(_, values)| values.iter().flatten()).max() else {
         return html! {};
     };
-    let step = round_step(peak.div_ceil(4));
+    let (step, top) = value_axis(*peak);
     let tick_s = time_step(span_s);
-    let top = peak.div_ceil(step).max(1).saturating_mul(step);
     html! {
         figure.plot {
             figcaption {
@@ -98,10 +141,7 @@ fn plot(title: &str, lines: &[(&str, &IntervalValues)], bands: &[FaultBand], spa
                             }
                         }
                     }
-                    @for value in (0..=top / step).map(|nth| nth * step) {
-                        path.rule d={ "M" (LEFT) " " (value_y(value, top)) "h" (WIDTH) } {}
-                        text.value x=(LEFT - 8.0) y=(value_y(value, top) + 4.0) { (value) }
-                    }
+                    (value_rules(step, top))
                     @for second in (0..=span_s / tick_s).map(|nth| nth * tick_s) {
                         @let x = (LEFT + WIDTH * second as f64 / span_s as f64).round();
                         text x=(x) y="138" { (format_clock(second)) }
@@ -111,6 +151,21 @@ fn plot(title: &str, lines: &[(&str, &IntervalValues)], bands: &[FaultBand], spa
                     }
                 }
             }
+        }
+    }
+}
+
+/// The distance between the rules, and the value of the highest.
+fn value_axis(peak: u64) -> (u64, u64) {
+    let step = round_step(peak.div_ceil(4));
+    (step, peak.div_ceil(step).max(1).saturating_mul(step))
+}
+
+fn value_rules(step: u64, top: u64) -> Html {
+    html! {
+        @for value in (0..=top / step).map(|nth| nth * step) {
+            path.rule d={ "M" (LEFT) " " (value_y(value, top)) "h" (WIDTH) } {}
+            text.value x=(LEFT - 8.0) y=(value_y(value, top) + 4.0) { (value) }
         }
     }
 }

@@ -41,7 +41,7 @@ fn lay_out(section: &Section) -> String {
 }
 
 /// Keeps code spans, in which nothing is markup. Unless they are all well-formed, it has none.
-fn inline(text: &str) -> String {
+pub(super) fn inline(text: &str) -> String {
     let line = escape_line_max(text, MAX_BLOCK_CHARS);
     // A bare URL could take in a backtick, and so expose the content of a span.
     let has_link = line.contains("://") || line.contains("www.");
@@ -56,7 +56,7 @@ fn inline(text: &str) -> String {
 }
 
 /// The fence is longer than any run of backticks in the lines, so that they cannot close it.
-fn code_block(language: &str, lines: &[String]) -> String {
+pub(super) fn code_block(language: &str, lines: &[String]) -> String {
     let body = Vec::from_iter(lines.iter().map(|line| escape_line(line))).join("\n");
     let longest_run = body.split(|c| c != '`').map(str::len).max().unwrap_or(0);
     let fence = "`".repeat(longest_run.max(2) + 1);

@@ -6,8 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::discovered::Discovered;
+use crate::names::ServerKind;
 
 pub(crate) const FACTS_VERSION: u32 = 1;
+/// The ids of the scenarios of `try --upgrade`.
+pub(crate) const UPGRADE_SCENARIO: &str = "upgrade-server";
+pub(crate) const CRASH_SCENARIO: &str = "upgrade-server-killed";
+pub(crate) const ROLLBACK_SCENARIO: &str = "upgrade-server-rollback";
 
 /// The default is that of a suite which ran by itself.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -29,6 +34,29 @@ pub(crate) struct ServiceFacts {
     /// The values of `try --accept`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accepted: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<UpgradeFacts>,
+}
+
+/// What `try --upgrade` was asked to rehearse.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct UpgradeFacts {
+    pub server: ServerKind,
+    pub from: String,
+    pub to: String,
+    /// The user's command line, without the values that could be secret.
+    pub command: String,
+}
+
+impl UpgradeFacts {
+    pub(super) fn product(&self) -> &'static str {
+        match self.server {
+            ServerKind::Kafka => "Kafka",
+            ServerKind::Pulsar => "Pulsar",
+            ServerKind::Postgres => "PostgreSQL",
+        }
+    }
 }
 
 impl Default for ServiceFacts {
@@ -42,6 +70,7 @@ impl Default for ServiceFacts {
             options_sha256: None,
             against: Vec::new(),
             accepted: Vec::new(),
+            upgrade: None,
         }
     }
 }
@@ -57,6 +86,7 @@ impl ServiceFacts {
         for part in parts {
             merged.suite = merged.suite.or_else(|| part.suite.clone());
             merged.options_sha256 = merged.options_sha256.or_else(|| part.options_sha256.clone());
+            merged.upgrade = merged.upgrade.or_else(|| part.upgrade.clone());
             if merged.against.is_empty() {
                 merged.against.clone_from(&part.against);
                 merged.accepted.clone_from(&part.accepted);

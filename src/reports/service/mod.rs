@@ -25,6 +25,7 @@ mod queries;
 mod questions;
 mod race;
 mod refusals;
+pub(crate) mod rehearsal;
 pub(crate) mod result;
 pub(crate) mod risks;
 mod rows;
@@ -38,6 +39,7 @@ use self::changes::Changes;
 pub(crate) use self::discovered::Discovered;
 use self::evidence::ScenarioEvidence;
 use self::facts::ServiceFacts;
+use self::rehearsal::Rehearsal;
 use self::result::{Rerun, Scenario, ServiceResult};
 use super::{server_config, upgrade_steps, wording};
 use crate::names::Outcome;
@@ -94,6 +96,7 @@ impl ServiceResult {
                 result.timelines.insert(cell.id.clone(), timeline.clone());
             }
         }
+        result.rehearsal = Rehearsal::new(run, &result);
         result
     }
 }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use super::rehearsal::Rehearsal;
 use super::result::{ServiceResult, scenario_names};
 use super::rows::fit;
 use super::sections::{Content, Detail, MAX_LIST_LINES, Section, UNLIMITED, verdict_section};
@@ -26,7 +27,8 @@ pub(crate) fn render(
     output_dir: &Path,
     style: Style,
 ) -> String {
-    let mut problems = result.problem_sections(Detail::Brief);
+    let mut problems = Vec::from_iter(result.rehearsal.iter().map(Rehearsal::answer_section));
+    problems.extend(result.problem_sections(Detail::Brief));
     for (_, content) in problems.iter_mut().flat_map(|section| &mut section.fields) {
         // The errors of a broker or a service quote the names that the user knows as placeholders.
         let texts = match content {

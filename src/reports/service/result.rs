@@ -10,6 +10,7 @@ use super::discovered::Discovered;
 use super::explanation::Explanation;
 use super::facts::Combination;
 use super::known_defects::KnownDefect;
+use super::rehearsal::Rehearsal;
 use super::rulings::RuledDifferences;
 use crate::checks::service::baseline::IgnoreReason;
 use crate::checks::service::risks::Risk;
@@ -59,6 +60,9 @@ pub struct ServiceResult {
     /// Under `try --upgrade`, how the service fared in each step.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) upgrade_steps: Vec<String>,
+    /// Under `try --upgrade`, the page for the decision.
+    #[serde(skip)]
+    pub(crate) rehearsal: Option<Rehearsal>,
     /// What became of `--server-config`, in brief.
     #[serde(skip)]
     pub(crate) server_config: Vec<String>,

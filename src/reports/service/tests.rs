@@ -1,6 +1,7 @@
 //! Reports for the failures that typical bugs cause.
 
 mod headings;
+mod rehearsal;
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};

@@ -165,6 +165,11 @@ pub(crate) struct UpgradeStep {
 }
 
 impl UpgradeStep {
+    /// Whether the other version did not start, so that the node has kept its own.
+    pub(crate) fn is_refused(&self) -> bool {
+        self.before == self.after && self.follow_up.is_none()
+    }
+
     /// Such as `broker 2 from 4.3.1 to 4.4.0`.
     pub(crate) fn title(&self) -> String {
         let Self { node, before, after, .. } = self;

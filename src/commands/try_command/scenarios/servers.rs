@@ -15,6 +15,7 @@ use crate::commands::generated::scenario::{FLOW, Scenario};
 use crate::evidence::event::FollowUp;
 use crate::names::interaction::{Dependency, Operation};
 use crate::names::{BrokerKind, ServerKind};
+use crate::reports::service::facts::{CRASH_SCENARIO, ROLLBACK_SCENARIO, UPGRADE_SCENARIO};
 
 /// Longer than the session of a killed Kafka broker, so that another one takes its place.
 const FAILOVER: DurationSpec = DurationSpec::Ms(5000);
@@ -75,12 +76,12 @@ impl Scenarios<'_> {
         }
         let upgrade = [(UpgradeSide::New, last_steps.clone())];
         let title = "The server is upgraded while events arrive";
-        let mut scenarios = vec![self.with_swaps("upgrade-server", title, server, &upgrade)];
+        let mut scenarios = vec![self.with_swaps(UPGRADE_SCENARIO, title, server, &upgrade)];
 
         let title = "The service is killed in the middle of the upgrade";
         last_steps.push(FollowUp::RestartServices);
         let upgrade = [(UpgradeSide::New, last_steps)];
-        let mut killed = self.with_swaps("upgrade-server-killed", title, server, &upgrade);
+        let mut killed = self.with_swaps(CRASH_SCENARIO, title, server, &upgrade);
         // The crash comes in the middle of this many events.
         let events = 2 * CRASH_AFTER_SECONDS * self.service.load.spec.rate;
         if let Some(crash) = self.crash(events.max(2 * self.service.events), true) {
@@ -92,7 +93,7 @@ impl Scenarios<'_> {
             let title = "The server is upgraded and rolled back while events arrive";
             let sides = [UpgradeSide::New, UpgradeSide::Old];
             let sides = sides.map(|side| (side, vec![FollowUp::RestartServices]));
-            scenarios.push(self.with_swaps("upgrade-server-rollback", title, server, &sides));
+            scenarios.push(self.with_swaps(ROLLBACK_SCENARIO, title, server, &sides));
         }
         let with_load = |scenario| Candidate::quick(self.with_load(scenario, server));
         scenarios.into_iter().map(with_load).collect()

@@ -3,6 +3,7 @@
 
 mod findings;
 mod matrix;
+mod rehearsal;
 mod scenarios;
 mod timeline;
 
@@ -22,6 +23,7 @@ use crate::reports::{Diagnostics, wording};
 use crate::verdict::RunReport;
 
 const STYLE: &str = concat!(include_str!("../style.css"), include_str!("style.css"));
+const REHEARSAL_STYLE: &str = include_str!("rehearsal.css");
 const SCRIPT: &str = include_str!("../links.js");
 /// The most scenarios that one list links to.
 const MAX_LINKS: usize = 40;
@@ -52,16 +54,21 @@ pub(super) fn render(
     };
     let overview = overview.into_string();
     let scenarios = page.scenarios(overview.len());
-    let body = html! {
-        (page.header(&name, &headline))
-        main {
-            (Html::from_already_escaped(overview))
-            (scenarios)
-            (broker_errors(diagnostics))
-            (run_details(report, &[]))
-        }
+    let details = html! {
+        (Html::from_already_escaped(overview))
+        (scenarios)
+        (broker_errors(diagnostics))
+        (run_details(report, &[]))
     };
-    document(&format!("{name}: {headline}"), STYLE, SCRIPT, &body)
+    let Some(decision) = &result.rehearsal else {
+        let body = html! { (page.header(&name, &headline)) main { (details) } };
+        return document(&format!("{name}: {headline}"), STYLE, SCRIPT, &body);
+    };
+    let body = html! {
+        (rehearsal::header(decision))
+        main { (rehearsal::body(decision)) div.details { (details) } }
+    };
+    document(&escape_short(&decision.headline), &[STYLE, REHEARSAL_STYLE].concat(), SCRIPT, &body)
 }
 
 impl Page<'_> {
