@@ -8,6 +8,7 @@ mod tests;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use self::measure::service_restarts;
 pub(crate) use self::measure::{Delay, Load, Period, Sample, StepLoad};
 use crate::checks::finding::{Tally, format_count};
 use crate::checks::spec::duration::DurationSpec;
@@ -104,8 +105,15 @@ impl Check for LoadSpec {
                  capability `streamed_workload`",
             );
         };
+        let restart_seqs = Vec::from_iter(service_restarts(history).map(|record| record.seq));
+        let mut previous_seq = 0;
         for step in &load.steps {
-            self.examine_step(step, scope, &mut tally);
+            // The runner stops all instances at once, so that pause is not the upgrade's.
+            let records = previous_seq..step.last_seq;
+            let is_restart = restart_seqs.iter().any(|seq| records.contains(seq));
+            let spec = if is_restart { &Self::without_limits(self.rate) } else { self };
+            spec.examine_step(step, scope, &mut tally);
+            previous_seq = step.last_seq;
             tally.count_item();
         }
         let steps = format_count(load.steps.len() as u64, "step");

@@ -8,7 +8,7 @@ use crate::checks::Scope;
 use crate::checks::runner_stalls::recorded_stalls;
 use crate::evidence::History;
 use crate::evidence::event::traffic::{Milestone, PacedTraffic};
-use crate::evidence::event::{Event, FaultStage, Record};
+use crate::evidence::event::{Event, FaultStage, FollowUp, Record};
 use crate::evidence::starvation::Starvation;
 
 /// The most points on a line of a plot.
@@ -143,6 +143,14 @@ fn step_windows<'a>(history: &'a History, scope: &Scope) -> Vec<Window<'a>> {
     windows
 }
 
+/// The first record of each step in which the runner restarts the service.
+pub(super) fn service_restarts(history: &History) -> impl Iterator<Item = &Record> {
+    history.global_records().filter(|record| {
+        let Event::Fault(step) = &record.event else { return false };
+        step.stage == FaultStage::FollowUp { step: FollowUp::RestartServices }
+    })
+}
+
 /// The time from the release of an event to its handling.
 #[derive(Debug, Clone, Copy)]
 struct Wait {
@@ -186,6 +194,12 @@ impl<'a> Timeline<'a> {
         }
         let mut handled_us = Vec::from_iter(waits.iter().map(|wait| wait.to_us));
         handled_us.sort_unstable();
+        // An event that was in flight at a restart of the service waits for no server afterwards.
+        for restart in service_restarts(history) {
+            for wait in waits.iter_mut().filter(|wait| wait.from_us < restart.at_us) {
+                wait.to_us = wait.to_us.min(restart.at_us);
+            }
+        }
         let records = history.records();
         Some(Self {
             records,
