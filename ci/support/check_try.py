@@ -73,6 +73,8 @@ def parse(line: str) -> Expectation:
 
 
 def list_matches(actual: set[str], expected: set[str]) -> bool:
+    if expected == {"*"}:
+        return True
     if ANY_OTHERS in expected:
         return bool(actual) and actual >= expected - {ANY_OTHERS}
     return actual == expected
