@@ -86,7 +86,7 @@ impl Format {
             stem_has(&["requirements", "requirement", "reqs", "constraints"])
                 || path.parent().is_some_and(|folder| folder.ends_with("requirements"))
         };
-        Some(match (name, extension) {
+        Some(match (name, extension.to_ascii_lowercase().as_str()) {
             ("uv.lock" | "poetry.lock" | "pdm.lock", _) => Self::TomlLock(Python),
             (_, "toml") if name.starts_with("pylock.") => Self::TomlLock(Python),
             ("Cargo.lock", _) => Self::TomlLock(Cargo),
@@ -115,7 +115,7 @@ impl Format {
 
     /// For a file that the user has named, the extension is enough.
     pub(crate) fn of_named(path: &Path) -> Option<Self> {
-        Self::of(path).or_else(|| match path.extension()?.to_str()? {
+        Self::of(path).or_else(|| match path.extension()?.to_ascii_lowercase().to_str()? {
             "txt" | "in" | "pip" => Some(Self::Requirements),
             "json" | "xml" => Some(Self::CycloneDx),
             _ => None,

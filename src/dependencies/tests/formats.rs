@@ -139,6 +139,16 @@ fn a_lock_file_of_several_megabytes_is_read() {
 }
 
 #[test]
+fn a_comment_ends_at_any_line_break() {
+    for line_break in ["\n", "\r\n", "\r"] {
+        let text = ["# Clients", "aiokafka==0.15.0", ""].join(line_break);
+        let dir = repository(&[("requirements.TXT", &text)]);
+        let clients = clients_in(&dir.path().join("requirements.TXT")).unwrap();
+        assert_eq!(clients.locked[0].release, Release::new("aiokafka", "0.15.0"));
+    }
+}
+
+#[test]
 fn files_and_products_are_known_by_name() {
     for name in ["requirements-prod.txt", "requirements/base.txt", "a/pom.xml", "app.cdx.json"] {
         assert!(is_dependency_file(Path::new(name)), "{name}");
