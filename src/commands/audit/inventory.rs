@@ -31,6 +31,8 @@ pub(super) struct Sources {
     pub(super) paths: Vec<PathBuf>,
     pub(super) sets: Vec<String>,
     pub(super) clients: Vec<String>,
+    /// The versions from the command line, which replace those of the files.
+    pub(super) pins: Vec<Release>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -182,7 +184,7 @@ impl Reader<'_> {
     }
 
     fn add_pins(&mut self, path: &Path, sources: &Sources) -> Result<(), Error> {
-        let pinned = pinned_releases(path, &sources.sets, &sources.clients)?;
+        let pinned = pinned_releases(path, &sources.sets, &sources.clients, &sources.pins)?;
         for pin in pinned.releases {
             let bundled = pin.bundled.or_else(|| dependencies::bundled_with(&pin.release));
             self.pinned_products.push(pin.release.product.clone());

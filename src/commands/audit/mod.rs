@@ -14,7 +14,7 @@ use self::inventory::Sources;
 use super::diff::Format;
 use super::error::Error;
 use super::planning::pin;
-use super::{exit, output, own_folders};
+use super::{exit, output, own_folders, stderr};
 use crate::names::ServerKind;
 use crate::names::release::Release;
 use crate::reports::audit::{Audit, Inventory, Policy, Use, Verdict};
@@ -98,6 +98,7 @@ fn run(arguments: &Arguments) -> Result<Audit, Error> {
         paths: arguments.paths.clone(),
         sets: arguments.sets.clone(),
         clients: arguments.clients.clone(),
+        pins: pins.clone(),
     };
     let names_only_versions = !pins.is_empty()
         && sources.sets.is_empty()
@@ -105,6 +106,9 @@ fn run(arguments: &Arguments) -> Result<Audit, Error> {
         && against.has_same_sources();
     if sources.paths.is_empty() && !names_only_versions {
         sources.paths.push(PathBuf::from("."));
+    }
+    if sources.paths.is_empty() {
+        stderr::message("auditing only the versions of --pin; to include your files, add `.`");
     }
     let today = TimeZone::UTC.to_datetime(Timestamp::now()).date();
     let accepted = sources.accepted_defects(today)?;
@@ -152,6 +156,7 @@ impl OldVersion {
             paths: if self.paths.is_empty() { new.paths.clone() } else { old_paths.collect() },
             sets: or_new(&self.sets, &new.sets),
             clients: or_new(&self.clients, &new.clients),
+            pins: self.pins.clone(),
         }
     }
 }

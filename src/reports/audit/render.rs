@@ -119,8 +119,16 @@ impl Audit {
         let untested = self.ids_where(|finding| finding.standing == Standing::Untested).len();
         let subject = if self.compared { "The change adds" } else { "These versions have" };
         let losses = format_count(failing as u64, "known defect");
+        let is_unknown_before =
+            |finding: &Finding| finding.fails && finding.old_standing == Some(Standing::Untested);
+        let caveat = match self.ids_where(is_unknown_before).len() {
+            0 => String::new(),
+            count => format!(" The old version was not tested for {count}, so it may have them."),
+        };
         let result = match self.verdict {
-            Verdict::Fail => format!("{subject} {losses} with a loss that you have not accepted."),
+            Verdict::Fail => {
+                format!("{subject} {losses} with a loss that you have not accepted.{caveat}")
+            }
             Verdict::Pass => format!("{subject} no known loss that you have not accepted."),
             Verdict::Inconclusive => String::from("Not every version could be audited."),
         };

@@ -33,10 +33,12 @@ pub(crate) struct PinnedReleases {
 
 /// The servers and clients that a pins file names, or the pins files of a directory. Without names
 /// of sets or client sets, the defaults of `run` apply. Empty for a directory without pins.
+/// The pin of a `replaced` product does not follow its file.
 pub(crate) fn pinned_releases(
     path: &Path,
     sets: &[String],
     client_sets: &[String],
+    replaced: &[Release],
 ) -> Result<PinnedReleases, Vec<Problem>> {
     let files = if path.is_dir() {
         FILES.iter().map(|name| path.join(name)).filter(|file| file.is_file()).collect()
@@ -51,6 +53,7 @@ pub(crate) fn pinned_releases(
         fail_on_errors(suite::validate(&loaded))?;
         let mut wanted = Wanted { sets: sets_or_default(&loaded, sets), ..Wanted::default() };
         wanted.client_sets = client_sets.to_vec();
+        wanted.replaced = replaced.iter().map(|release| release.product.clone()).collect();
         if client_sets.is_empty() {
             wanted.client_sets.push(DEFAULT_SET.to_owned());
         }

@@ -45,10 +45,10 @@ fn the_planner_refuses_a_pin_that_is_not_resolved() {
 #[test]
 fn each_release_has_the_file_that_decides_it() {
     let dir = tempfile::tempdir().unwrap();
-    assert_eq!(pinned_releases(dir.path(), &[], &[]).unwrap().releases, []);
+    assert_eq!(pinned_releases(dir.path(), &[], &[], &[]).unwrap().releases, []);
     fs::write(dir.path().join("pins.yaml"), PINS).unwrap();
     fs::write(dir.path().join("requirements.txt"), "confluent-kafka==2.12.1\n").unwrap();
-    let releases = pinned_releases(dir.path(), &[], &[]).unwrap().releases;
+    let releases = pinned_releases(dir.path(), &[], &[], &[]).unwrap().releases;
     let describe = |pin: &PinnedRelease| {
         format!("{} {}", pin.release, pin.file.file_name().unwrap().display())
     };
@@ -59,7 +59,7 @@ fn each_release_has_the_file_that_decides_it() {
         "pulsar-rs 6.9.1 pins.yaml",
     ];
     assert_eq!(Vec::from_iter(releases.iter().map(describe)), expected);
-    let problems = pinned_releases(dir.path(), &[String::from("locla")], &[]).unwrap_err();
+    let problems = pinned_releases(dir.path(), &[String::from("locla")], &[], &[]).unwrap_err();
     assert_eq!(problems[0].rule, Rule::UnknownSet);
 }
 
