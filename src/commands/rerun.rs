@@ -69,7 +69,7 @@ pub(crate) async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> Re
         stderr::message(&format!("nothing failed or was inconclusive in {path} ({total})"));
         return Ok(merge::require_complete(dir, &earlier, exit::OK));
     }
-    if let Some(cell) = report.cells.iter().find(|cell| cell.ran_same_client()) {
+    if let Some(cell) = report.cells.iter().find(|cell| cell.ran_wrong_client()) {
         return Err(Error::Usage(format!(
             "cannot rerun: {}; give each checkout its own environment, and repeat `try --against`",
             cell.reason

@@ -33,22 +33,28 @@ pub(crate) struct RunClients {
     pub(crate) unconfirmed: Vec<ClientChange>,
 }
 
-/// A change of a dependency file, although both versions of a service ran the same release.
+/// A change of a dependency file, although a version of a service ran another release than its own.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct UntestedChange {
     change: ClientChange,
-    ran: Release,
+    old_ran: Release,
+    new_ran: Release,
 }
 
 enum Confirmation {
     Confirmed,
     Unconfirmed,
-    SameRan(Release),
+    Contradicted { old_ran: Release, new_ran: Release },
 }
 
 impl fmt::Display for UntestedChange {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}, but both sides ran {}", self.change, self.ran)
+        let Self { change, old_ran, new_ran } = self;
+        if old_ran == new_ran {
+            write!(formatter, "{change}, but both sides ran {new_ran}")
+        } else {
+            write!(formatter, "{change}, but the sides ran {old_ran} → {}", new_ran.version)
+        }
     }
 }
 
@@ -82,7 +88,9 @@ impl RunClients {
             match clients.confirm(&change, declared) {
                 Confirmation::Confirmed => {}
                 Confirmation::Unconfirmed => clients.unconfirmed.push(change),
-                Confirmation::SameRan(ran) => clients.untested.push(UntestedChange { change, ran }),
+                Confirmation::Contradicted { old_ran, new_ran } => {
+                    clients.untested.push(UntestedChange { change, old_ran, new_ran });
+                }
             }
         }
         clients
@@ -127,11 +135,13 @@ impl RunClients {
                 let is_named = is_same_number(&ran, old_named) || is_same_number(&ran, new_named);
                 let may_be_other_project = is_declared_unchanged(&ran, declared)
                     || (!is_named && change.new.is_in_subfolder());
-                if old_releases.contains(&ran)
-                    && !is_same_number(old_named, new_named)
-                    && !may_be_other_project
-                {
-                    confirmation = Confirmation::SameRan(ran);
+                let same_product = old_releases.iter().filter(|old| old.product == ran.product);
+                let Some(old_ran) = same_product.max_by_key(|old| **old == ran) else { continue };
+                let is_as_declared =
+                    is_same_number(old_ran, old_named) && is_same_number(&ran, new_named);
+                if !is_as_declared && !may_be_other_project {
+                    let old_ran = old_ran.clone();
+                    confirmation = Confirmation::Contradicted { old_ran, new_ran: ran };
                 }
             }
         }
@@ -155,7 +165,7 @@ impl RunClients {
             report.cause = Some(Cause::WrongVersion);
             report.reason = self.describe_untested();
             report.notes.ground =
-                Some(LocatedGround { ground: Ground::SameClient, is_fault_free: false });
+                Some(LocatedGround { ground: Ground::WrongClient, is_fault_free: false });
         }
     }
 
@@ -165,9 +175,9 @@ impl RunClients {
 }
 
 impl CellReport {
-    /// Whether it is inconclusive only because both versions ran the same client.
-    pub(crate) fn ran_same_client(&self) -> bool {
-        self.notes.ground.as_ref().is_some_and(|located| located.ground == Ground::SameClient)
+    /// Whether it is inconclusive only because a version did not run the client of its files.
+    pub(crate) fn ran_wrong_client(&self) -> bool {
+        self.notes.ground.as_ref().is_some_and(|located| located.ground == Ground::WrongClient)
     }
 }
 

@@ -25,8 +25,8 @@ pub(crate) enum Ground {
     ProxyBypass(Finding),
     /// The comparison of a negative control that lacks one event.
     UnnoticedLoss(Finding),
-    /// Under `try --against`, both versions ran one client, although their files name two.
-    SameClient,
+    /// Under `try --against`, a version did not run the client that its files name.
+    WrongClient,
     Other(Cause, String),
 }
 

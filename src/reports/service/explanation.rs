@@ -48,7 +48,9 @@ pub(super) fn explain(cell: &CellReport) -> Explanation {
     let ground = located.map(|located| &located.ground);
     let cause = if let Some(Ground::Other(cause, _)) = ground { Some(*cause) } else { cell.cause };
     let (headline, next_step) = match (ground, cause) {
-        (Some(Ground::SameClient), _) => ("both versions ran the same client", usual_step),
+        (Some(Ground::WrongClient), _) => {
+            ("the clients that ran are not those of the dependency files", usual_step)
+        }
         (None, _) => ("the evidence allows no verdict", usual_step),
         _ if cell.notes.setup_failure.is_some() => ("the test could not be set up", usual_step),
         (Some(Ground::UnusableService(_)), _) => ("the service cannot be tested", CORRECT_SERVICE),
@@ -122,7 +124,7 @@ pub(super) fn brief_reason(cell: &CellReport) -> Option<String> {
         Ground::UnusableService(text) | Ground::Stall(text) | Ground::Other(_, text) => {
             text.clone()
         }
-        Ground::SameClient => return None,
+        Ground::WrongClient => return None,
         Ground::UndecidedState(obstacle) => obstacle.to_string(),
         Ground::FailedCheck(finding)
         | Ground::UndecidedCheck(finding)

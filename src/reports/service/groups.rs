@@ -23,7 +23,7 @@ impl ServiceRun<'_> {
             let [first, others @ ..] = group.as_slice() else { continue };
             let can_rerun = !self.injected_no_fault()
                 && !wording::was_interrupted(first)
-                && !first.ran_same_client();
+                && !first.ran_wrong_client();
             let mut explanation = explain(first);
             let evidence = self.scenarios.iter().filter(|one| one.cell.id == first.id);
             explanation

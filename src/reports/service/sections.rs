@@ -189,7 +189,7 @@ impl ServiceResult {
         let mut section = Section::with_heading(outcome, heading);
         section.text("Client", &comparison.clients.join("\n"));
         section.limited_text(
-            "Same client",
+            "Wrong client",
             &comparison.untested_clients.join("\n"),
             MAX_LIST_LINES,
         );

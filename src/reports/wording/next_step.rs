@@ -15,7 +15,7 @@ pub(in crate::reports) fn next_step_for_cell(cell: &CellReport) -> Option<&'stat
     if let Some(failure) = cell.notes.setup_failure {
         return Some(next_step_for_setup(failure));
     }
-    if cell.ran_same_client() {
+    if cell.ran_wrong_client() {
         return Some(
             "give each checkout its own environment or build, and start the service by a path \
              inside it, such as `.venv/bin/python`",

@@ -43,6 +43,8 @@ fn a_wrapper_is_checked_by_the_native_library_that_it_sends() {
     let bump = files(&[OLD_PULSAR], &[NEW_PULSAR]);
     assert_eq!(doubts(&bump, ["Pulsar-CPP-v4.0.1", "Pulsar-CPP-v4.2.0"]), CONFIRMED);
     assert_eq!(doubts(&bump, ["Pulsar-CPP-v4.0.1"; 2]), UNTESTED);
+    assert_eq!(doubts(&bump, ["Pulsar-CPP-v4.0.1", "Pulsar-CPP-v4.1.0"]), UNTESTED);
+    assert_eq!(doubts(&bump, ["Pulsar-CPP-v4.1.0", "Pulsar-CPP-v4.2.0"]), UNTESTED);
     let ran = consumer("Pulsar-CPP-v4.2.0");
     assert_eq!(
         RunClients::compare(ran.clone(), ran, &bump).describe_untested(),

@@ -83,8 +83,8 @@ impl Exploration {
         (!declared_clients.is_empty()).then(|| Plan { declared_clients, ..finished.plan.clone() })
     }
 
-    /// Whether both versions ran the same client, code and servers. If only the client was the
-    /// same, faults can still show a regression, so the user is warned and the run goes on.
+    /// Whether the only change is a client that did not run. If the code or the servers differ
+    /// too, faults can still show a regression, so the user is warned and the run goes on.
     fn compares_nothing(&self, old: &OldVersion, finished: &FinishedStages) -> bool {
         if finished.plan.declared_clients.is_empty() {
             return false;
