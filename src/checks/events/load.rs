@@ -9,7 +9,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use self::measure::service_restarts;
-pub(crate) use self::measure::{Delay, Load, Period, Sample, StepLoad};
+pub(crate) use self::measure::{Delay, Load, StepLoad};
+#[cfg(test)]
+pub(crate) use self::measure::{Period, Sample};
 use crate::checks::finding::{Tally, format_count};
 use crate::checks::spec::duration::DurationSpec;
 use crate::checks::{Check, Finding, Named, Scope};
