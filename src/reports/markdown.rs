@@ -21,7 +21,7 @@ const MAX_VALUE_CHARS: usize = 300;
 
 pub fn render(report: &RunReport, diagnostics: &Diagnostics) -> String {
     let mut parts = match diagnostics.rehearsal() {
-        Some(page) => rehearsal::sections(page),
+        Some(page) => rehearsal::sections(page, &report.run.root_hash),
         None => vec![header(report, diagnostics)],
     };
     if let Some(result) = &diagnostics.service {
@@ -48,7 +48,10 @@ pub fn render(report: &RunReport, diagnostics: &Diagnostics) -> String {
         parts.extend(section("Negative controls", controls(report)));
         parts.extend(section("Metrics", metrics_table(report)));
     }
-    parts.extend(section("Recovery after faults", recovery_times(diagnostics)));
+    // The steps of a rehearsal have their own measure of a pause.
+    if diagnostics.rehearsal().is_none() {
+        parts.extend(section("Recovery after faults", recovery_times(diagnostics)));
+    }
     parts.extend(section(upgrade_steps::TITLE, downtimes(report)));
     let settings = server_config::lines(report, server_config::Detail::Full);
     let whole = |line: &String| escape_markup(&text::escape_line_max(line, usize::MAX));

@@ -11,7 +11,7 @@ use crate::reports::service::rehearsal::{Field, Rehearsal};
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 const MAX_PLOT_COLUMNS: usize = 100;
 
-pub(super) fn sections(rehearsal: &Rehearsal) -> Vec<String> {
+pub(super) fn sections(rehearsal: &Rehearsal, root_hash: &str) -> Vec<String> {
     let mut parts = vec![format!("# ackproof: {}", escape(&rehearsal.headline))];
     parts.push(fields(&rehearsal.answer).join("\n"));
     parts.extend(section(Rehearsal::STEPS_TITLE, steps(&rehearsal.steps)));
@@ -19,7 +19,7 @@ pub(super) fn sections(rehearsal: &Rehearsal) -> Vec<String> {
         let items = list.items.iter().map(|item| format!("- {}", inline(item)));
         parts.extend(section(list.title, items.collect()));
     }
-    parts.extend(section(Rehearsal::SETUP_TITLE, fields(&rehearsal.setup)));
+    parts.extend(section(Rehearsal::SETUP_TITLE, fields(&rehearsal.setup(root_hash))));
     parts.push(String::from("# Details"));
     parts
 }

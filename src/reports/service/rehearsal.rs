@@ -29,7 +29,7 @@ pub(crate) struct Rehearsal {
     pub(in crate::reports) steps: Steps,
     pub(in crate::reports) lists: Vec<List>,
     /// What ran: the images, the clients and the command.
-    pub(in crate::reports) setup: Vec<Field>,
+    setup: Vec<Field>,
 }
 
 /// A label and its text, which can have code between backticks.
@@ -75,6 +75,13 @@ impl Rehearsal {
         })
     }
 
+    /// What ran. The root hash covers the verdicts, so it is known only after this page is made.
+    pub(in crate::reports) fn setup(&self, root_hash: &str) -> Vec<Field> {
+        let mut fields = self.setup.clone();
+        fields.push(("Root hash", format!("`{root_hash}`")));
+        fields
+    }
+
     pub(super) fn answer_section(&self) -> Section {
         let heading = Some((self.outcome, self.headline.clone()));
         let mut section = Section { heading, fields: Vec::new() };
@@ -107,7 +114,6 @@ fn setup(run: &ServiceRun<'_>, upgrade: &UpgradeFacts) -> Vec<Field> {
         ("Command", format!("`{}`", upgrade.command)),
         ("Run", format!("started {} by ackproof {}", info.started, info.ackproof)),
         ("Scenarios", verdict.unwrap_or_default()),
-        ("Root hash", format!("`{}`", info.root_hash)),
     ];
     fields.retain(|(_, text)| !text.is_empty());
     fields

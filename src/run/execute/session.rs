@@ -85,8 +85,11 @@ impl Executor {
         let mut taken = Checkpoint::default();
         taken.units.extend(all.units.remove_entry(&unit.id));
         for key in unit.used_servers() {
-            let newest = all.servers.iter().rfind(|run| run.kind == key.kind && run.pin == key.pin);
-            taken.servers.extend(newest.cloned());
+            for pin in std::iter::once(&key.pin).chain(&key.then) {
+                let newest =
+                    all.servers.iter().rfind(|run| run.kind == key.kind && run.pin == *pin);
+                taken.servers.extend(newest.cloned());
+            }
         }
         taken
     }

@@ -66,7 +66,7 @@ pub(super) fn render(
     };
     let body = html! {
         (rehearsal::header(decision))
-        main { (rehearsal::body(decision)) div.details { (details) } }
+        main { (rehearsal::body(decision, &report.run.root_hash)) div.details { (details) } }
     };
     document(&escape_short(&decision.headline), &[STYLE, REHEARSAL_STYLE].concat(), SCRIPT, &body)
 }

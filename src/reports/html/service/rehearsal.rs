@@ -22,14 +22,14 @@ pub(super) fn header(rehearsal: &Rehearsal) -> Html {
     }
 }
 
-pub(super) fn body(rehearsal: &Rehearsal) -> Html {
+pub(super) fn body(rehearsal: &Rehearsal, root_hash: &str) -> Html {
     html! {
         div.decision id="decision" {
             h2 id="upgrade-steps" { (Rehearsal::STEPS_TITLE) }
             (steps(&rehearsal.steps))
             @for one in &rehearsal.lists { (list(one)) }
             h2 { (Rehearsal::SETUP_TITLE) }
-            (fields(&rehearsal.setup))
+            (fields(&rehearsal.setup(root_hash)))
         }
     }
 }

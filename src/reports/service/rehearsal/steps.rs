@@ -137,10 +137,13 @@ fn row(number: usize, mut title: String, step: &UpgradeStep) -> Vec<String> {
 /// The machine's share is named from a tenth on.
 fn format_delay(delay: Option<Delay>) -> String {
     let Some(Delay { ms, machine_ms, is_lower_bound }) = delay else { return NO_VALUE.to_owned() };
-    let time = |ms: u64| if ms < 1000 { format!("{ms} ms") } else { format_seconds(ms) };
     let bound = if is_lower_bound { "≥ " } else { "" };
     if machine_ms > ms / 10 {
-        return format!("{bound}{} (machine: {})", time(ms), time(machine_ms));
+        return format!("{bound}{} (machine: {})", format_time(ms), format_time(machine_ms));
     }
-    format!("{bound}{}", time(ms))
+    format!("{bound}{}", format_time(ms))
+}
+
+pub(in crate::reports) fn format_time(ms: u64) -> String {
+    if ms < 1000 { format!("{ms} ms") } else { format_seconds(ms) }
 }
