@@ -32,6 +32,8 @@ const CAUSED_BY_THE_RUNNER: [&str; 6] = [
     "Bookie handle is not available",
     "(probably bookie is down)",
 ];
+/// Kafka logs it on the line after an error, when the runner has stopped the active controller.
+const CONTROLLER_MOVED: &str = "NotControllerException";
 
 /// Similar log lines, with the first of them as the example.
 #[derive(Debug)]
@@ -73,12 +75,21 @@ impl BrokerErrors {
     fn scan(&mut self, path: &str, mut log: impl BufRead) {
         let mut line = Vec::new();
         let mut line_number = 1_u64;
+        let mut previous_error: Option<(String, String)> = None;
         while log.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line).is_ok_and(|n| n > 0) {
-            if let Some(message) = error_message(&String::from_utf8_lossy(&line)) {
-                self.add(&redact(message), format!("{path}:{line_number}"));
+            let text = String::from_utf8_lossy(&line);
+            let error = error_message(&text);
+            let is_controller_move = error.is_none() && text.contains(CONTROLLER_MOVED);
+            if let Some((message, location)) = previous_error.filter(|_| !is_controller_move) {
+                self.add(&message, location);
             }
+            previous_error = error
+                .map(|message| (redact(message).into_owned(), format!("{path}:{line_number}")));
             line_number += u64::from(line.ends_with(b"\n"));
             line.clear();
+        }
+        if let Some((message, location)) = previous_error {
+            self.add(&message, location);
         }
     }
 
@@ -139,6 +150,8 @@ mod tests {
         let log = "[2026-01-02 03:04:05,006] INFO state is ERROR now\n\
             [2026-01-02 03:04:05,007] ERROR [Broker id=1] Cannot append to orders-0\n\
             \tlevel = ERROR \n\
+            2026-01-02 ERROR Unexpected error handling request\n\
+            org.apache.kafka.common.errors.NotControllerException: No controller\n\
             2026-01-02 ERROR No mark (this is okay if it is the first time starting this bookie\n\
             2026-01-02 ERROR v2.Namespaces - [null] Failed to delete namespace public/ap-7-u000\n\
             [2026-01-02 03:04:05,008] ERROR [Broker id=2] Cannot append to orders-13\n\
@@ -150,6 +163,6 @@ mod tests {
         let groups: Vec<_> =
             groups.map(|group| (group.count, &*group.location, &*group.example)).collect();
         let append = (2, "log:2", "ERROR [Broker id=1] Cannot append to orders-0");
-        assert_eq!(groups, [(1, "log:7", "FATAL a.Bookie - Shutting down"), append]);
+        assert_eq!(groups, [(1, "log:9", "FATAL a.Bookie - Shutting down"), append]);
     }
 }
