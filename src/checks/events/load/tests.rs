@@ -1,3 +1,5 @@
+//! Measures synthetic traffic through the steps of an upgrade, and checks it against limits.
+
 use std::collections::BTreeSet;
 
 use serde_json::json;

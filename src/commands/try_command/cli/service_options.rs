@@ -294,7 +294,6 @@ impl ServiceOptions {
         for program in [&consumer].into_iter().chain(&redriver).chain(&relay).chain(&producer) {
             http_options::check_placeholders(program, &consumer.http)?;
             check_service(program, &state.tables)?;
-            program.placeholder_warnings(true).iter().for_each(|text| stderr::warn_once(text));
         }
         let outage_s = self.outage.map_or(DEFAULT_OUTAGE_S, Into::into);
         let waits_s = [consumer.publish_timeout_s, state.settle_s, Some(outage_s)];
@@ -487,5 +486,7 @@ fn check_service(service: &ServiceSpec, effects: &[String]) -> Result<(), Option
     }
     let names = effects.iter().flat_map(|name| name.split('.')).filter(|name| *name != "public");
     let required = names.map(|name| (name.to_owned(), String::new())).collect();
-    programs::check(service, &required).map_err(|error| OptionError::Program(error.to_string()))
+    programs::check(service, &required).map_err(|error| OptionError::Program(error.to_string()))?;
+    service.placeholder_warnings(true).iter().for_each(|text| stderr::warn_once(text));
+    Ok(())
 }
