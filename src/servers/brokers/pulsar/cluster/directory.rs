@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 
 use parking_lot::Mutex;
 use reqwest::header::LOCATION;
-use reqwest::{RequestBuilder, Response, StatusCode, Url};
+use reqwest::{Method, RequestBuilder, Response, StatusCode, Url};
 
 use crate::host::containers::spec::ServerAddresses;
 use crate::names::pulsar_node::{NodeRole, PulsarNode};
@@ -15,6 +15,8 @@ use crate::servers::brokers::pulsar::admin::with_causes;
 
 /// A request can pass the leader and then the owner. More redirects mean a change of owner.
 const MAX_REDIRECTS: usize = 5;
+/// Pulsar has no other code for a read of a topic that is moving to another broker.
+const TOPIC_IS_MOVING: &str = "Can't find owner for topic";
 
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
@@ -40,8 +42,10 @@ pub(in crate::servers::brokers::pulsar) enum RouteError {
     NoBroker,
     #[error("redirected to {0}, which is down")]
     OwnerIsDown(PulsarNode),
-    #[error("redirected {MAX_REDIRECTS} times: no broker owns the topic yet")]
+    #[error("no broker owns the topic yet")]
     NoOwner,
+    #[error("412 {0}")]
+    PreconditionFailed(String),
     #[error("`{0}` names no broker of the cluster")]
     UnknownBroker(String),
     #[error("{}", with_causes(.0))]
@@ -109,6 +113,14 @@ impl Directory {
             let _ = request.url_mut().set_port(Some(port));
             let Some(attempt) = request.try_clone() else { break };
             let response = http.execute(attempt).await?;
+            let is_read = request.method() == Method::GET;
+            if is_read && response.status() == StatusCode::PRECONDITION_FAILED {
+                let reason = response.text().await?;
+                if reason.contains(TOPIC_IS_MOVING) {
+                    return Err(RouteError::NoOwner);
+                }
+                return Err(RouteError::PreconditionFailed(reason));
+            }
             if response.status() != StatusCode::TEMPORARY_REDIRECT {
                 return Ok(response);
             }
