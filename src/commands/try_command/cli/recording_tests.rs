@@ -50,7 +50,7 @@ fn assert_same_suite(definition: &Path) {
     if arguments.iter().any(|line| line.starts_with("--compose")) {
         return;
     }
-    let has_pins = arguments.iter().any(|line| line.starts_with("--pin"));
+    let has_pins = arguments.iter().any(|line| line.contains("--pin "));
     let pins = if has_pins { String::new() } else { recorded_pins(&dir.path().join("out")) };
     let line = format!("--only {}{pins} {}", scenarios.join(","), arguments.join(" "));
     let test = parse(dir.path(), &line).expect("a service");
