@@ -392,7 +392,7 @@ fn every_schema_object_is_closed_and_requires_all_its_properties() {
                 "/$defs/service_finding" => &["at_fault"],
                 // Each is left out if the run has nothing for it.
                 "/$defs/service" => {
-                    &["allowed", "comparison", "footprint", "known_defects", "rulings"]
+                    &["allowed", "clients", "comparison", "footprint", "known_defects", "rulings"]
                 }
                 // Only a failure has them.
                 "/$defs/service/properties/risks/items" => &["settings"],

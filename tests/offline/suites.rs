@@ -177,7 +177,9 @@ fn only_regular_files_are_read() {
     std::os::unix::fs::symlink("/nowhere", path("dangling.yaml")).unwrap();
     let smallest = std::fs::canonicalize(format!("{VALID}/smallest.yaml")).unwrap();
     std::os::unix::fs::symlink(smallest, path("link.yaml")).unwrap();
-    std::fs::copy(format!("{VALID}/pins.yaml"), path("pins.yaml")).unwrap();
+    for name in ["pins.yaml", "requirements.txt"] {
+        std::fs::copy(format!("{VALID}/{name}"), path(name)).unwrap();
+    }
     let validation = validate_command(&[directory.path()]);
     let not_regular = "it is a pipe or a device, not a regular file: save its content to a file";
     let expected = ["no such file or directory", not_regular, not_regular, not_regular];
