@@ -13,15 +13,17 @@ pub struct PacedTraffic {
     pub(crate) milestone: Milestone,
     /// When the producer could publish each event.
     pub(crate) released_us: Vec<u64>,
-    /// When each event first reached the milestone.
+    /// When each event reached the milestone, in the last service that it reached it in.
     pub(crate) handled_us: Vec<Option<u64>>,
+    /// The ordinal up to which the service has skipped each event without a time.
+    pub(crate) last_passed: u32,
 }
 
 /// What counts as the handling of an event: the first of these that the proxy saw for any event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Milestone {
-    /// A commit or a publish with the event's id.
+    /// A commit or a confirmed publish with the event's id.
     Effect,
     /// Its ACK or offset commit.
     Ack,

@@ -31,8 +31,12 @@ impl Deployment for UnitContext {
         let mut backlog = Backlog::default();
         let mut least_left = usize::MAX;
         let mut since_progress = Instant::now();
-        while !self.unit.takes_requests() {
-            let observation = match backlog.count(self).await {
+        let pacer = &self.progress().pacer;
+        let released = pacer.released();
+        loop {
+            // The source topic does not show a stalled API, relay or later service.
+            let left = backlog.count(self).await.map(|left| left + pacer.lag_behind(released));
+            let observation = match left {
                 Ok(0) => break,
                 Ok(left) => {
                     if left < least_left {
@@ -83,6 +87,9 @@ struct Backlog(Option<Vec<Position>>);
 impl Backlog {
     /// How many of them the consumers have left.
     async fn count(&mut self, context: &UnitContext) -> Result<usize, BrokerError> {
+        if context.unit.takes_requests() {
+            return Ok(0);
+        }
         let names = &context.names;
         if self.0.is_none() {
             let mut log = context.broker.read_log(names, TopicRole::Source).await?;

@@ -1,6 +1,8 @@
 //! Releases the workload of a unit with the `load` check at a steady rate until its faults are
 //! over, and notes when each event is handled.
 
+mod event_times;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
@@ -8,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+use self::event_times::{EventTimes, Sighting};
 use super::context::UnitContext;
 use super::feed;
 use crate::checks::completion::limits::{REACTION, UPGRADE_CATCH_UP, UPGRADE_STEP_GAP};
@@ -15,30 +18,25 @@ use crate::checks::events::load::LoadSpec;
 use crate::checks::spec::FaultSpec;
 use crate::checks::spec::frame::FrameSelector;
 use crate::evidence::event::trace::TracedAction;
-use crate::evidence::event::traffic::{Milestone, PacedTraffic};
 use crate::evidence::event::{Event, Process};
 use crate::host::wait;
 use crate::names::Role;
 use crate::names::event_id::ordinal_of;
+use crate::names::interaction::Operation;
 use crate::plan::Unit;
 use crate::run::service::serial;
+use crate::wire::operation::{Meaning, Status};
 
 const TICK: Duration = Duration::from_millis(10);
 /// Shows the latency between two steps.
 const NODE_GAP: Duration = Duration::from_secs(1);
-/// The best evidence first.
-const MILESTONES: [Milestone; 3] = [Milestone::Effect, Milestone::Ack, Milestone::Delivery];
 
 #[derive(Debug, Default)]
 pub(crate) struct Pacer(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// One entry for each released event.
-    released_us: Vec<u64>,
-    /// For each milestone, when each of those events reached it.
-    reached_us: [Vec<Option<u64>>; 3],
-    effects: usize,
+    times: EventTimes,
     /// The events of the workload that the user's producer may get by now.
     allowed: usize,
     input: Option<Input>,
@@ -82,15 +80,14 @@ impl Pacer {
     }
 
     pub(crate) fn released(&self) -> u32 {
-        self.0.lock().released_us.len() as u32
+        self.0.lock().times.released()
     }
 
     fn release_up_to(&self, ordinal: u32, now_us: u64) {
         let mut state = self.0.lock();
         state.allowed = state.allowed.max(ordinal as usize);
         let count = state.allowed;
-        state.released_us.resize(count, now_us);
-        state.reached_us.iter_mut().for_each(|times_us| times_us.resize(count, None));
+        state.times.release_up_to(count, now_us);
         state.write_input();
     }
 
@@ -101,25 +98,9 @@ impl Pacer {
         state.write_input();
     }
 
-    fn note(&self, milestone: Milestone, events: &[String], now_us: u64) {
-        let mut state = self.0.lock();
-        for index in events.iter().filter_map(|event| ordinal_of(event)?.checked_sub(1)) {
-            if let Some(time_us) = state.reached_us[milestone as usize].get_mut(index as usize)
-                && time_us.is_none()
-            {
-                *time_us = Some(now_us);
-                state.effects += usize::from(milestone == Milestone::Effect);
-            }
-        }
-    }
-
-    fn to_record(&self, rate: u32) -> PacedTraffic {
-        let state = self.0.lock();
-        let times_us = |milestone: Milestone| &state.reached_us[milestone as usize];
-        let is_seen = |milestone: &Milestone| times_us(*milestone).iter().any(Option::is_some);
-        let milestone = MILESTONES.into_iter().find(is_seen).unwrap_or(Milestone::Effect);
-        let handled_us = times_us(milestone).clone();
-        PacedTraffic { rate, milestone, released_us: state.released_us.clone(), handled_us }
+    /// How many of the first `count` events the slowest service has yet to reach.
+    pub(crate) fn lag_behind(&self, count: u32) -> usize {
+        self.0.lock().times.lag_behind(count)
     }
 }
 
@@ -152,7 +133,8 @@ fn is_interrupted(context: &UnitContext) -> bool {
 async fn warm_up(context: &UnitContext) {
     let progress = context.progress();
     release_up_to(context, 1);
-    let has_arrived = || progress.events_received() > 0 || progress.pacer.0.lock().effects > 0;
+    let has_arrived =
+        || progress.events_received() > 0 || progress.pacer.0.lock().times.effects() > 0;
     wait::is_met_by(Instant::now() + REACTION, TICK, has_arrived).await;
     let Some((fault, event)) = frame_trigger(&context.unit) else { return };
     release_up_to(context, event);
@@ -195,7 +177,7 @@ fn has_settled(context: &UnitContext, spec: &LoadSpec, since_step: Duration) -> 
     // A skipped event has no effect, and a service that stores its own offsets has no ACK.
     let destinations = context.names.destinations.len().max(1) as u64;
     let acknowledged = progress.event_counts().acknowledged / destinations;
-    let effects = progress.pacer.0.lock().effects as u64;
+    let effects = progress.pacer.0.lock().times.effects();
     let backlog = u64::from(progress.pacer.released()).saturating_sub(effects.max(acknowledged));
     since_step >= longest || since_step >= UPGRADE_STEP_GAP && backlog <= u64::from(spec.rate)
 }
@@ -244,22 +226,46 @@ pub(crate) fn note_action(
     action: &TracedAction,
     events: &[String],
 ) {
-    let milestone = match action {
-        TracedAction::Commit | TracedAction::Publish => Milestone::Effect,
-        TracedAction::Ack | TracedAction::OffsetCommit => Milestone::Ack,
+    let sighting = match action {
+        TracedAction::Commit => Sighting::Commit,
+        TracedAction::Ack | TracedAction::OffsetCommit => Sighting::Ack,
         _ => return,
     };
-    note(context, process, milestone, events);
+    note(context, process, sighting, events);
 }
 
-pub(crate) fn note(
+pub(crate) fn note_delivery(context: &UnitContext, process: &Process, events: &[String]) {
+    note(context, process, Sighting::Delivery, events);
+}
+
+/// A publish counts when the broker confirms it, because a client can retry it for a long time.
+pub(crate) fn note_response(
     context: &UnitContext,
     process: &Process,
-    milestone: Milestone,
+    meaning: &Meaning,
     events: &[String],
 ) {
-    if context.unit.load_check().is_some() && context.role(process) == Some(Role::Consumer) {
-        context.progress().pacer.note(milestone, events, context.recorder.now_us());
+    let is_refused = meaning.exchange.is_some_and(|one| matches!(one.status, Status::Failed(_)));
+    if meaning.completes(Operation::Publish) && !is_refused {
+        note(context, process, Sighting::Publish, events);
+    }
+}
+
+fn note(context: &UnitContext, process: &Process, sighting: Sighting, events: &[String]) {
+    let is_job = || matches!(context.role(process), None | Some(Role::Producer | Role::Redriver));
+    if context.unit.load_check().is_none() || is_job() {
+        return;
+    }
+    let service = context.worker_name(process);
+    let now_us = context.recorder.now_us();
+    let times = &mut context.progress().pacer.0.lock().times;
+    for ordinal in events.iter().filter_map(|event| ordinal_of(event)) {
+        // The retries of a poison message may take minutes, also without an upgrade.
+        if context.unit.workload.poison.contains(&ordinal) {
+            times.skip(ordinal);
+        } else {
+            times.note(service, sighting, ordinal, now_us);
+        }
     }
 }
 
@@ -270,7 +276,9 @@ pub(crate) fn record(context: &UnitContext) {
     let has_followed = unit.takes_requests()
         || producers.all(|spec| spec.program.is_some() || feed::streams_to(context, spec));
     if let Some(spec) = unit.load_check().filter(|_| has_followed) {
-        context.recorder.record(Event::Paced(context.progress().pacer.to_record(spec.rate)));
+        context
+            .recorder
+            .record(Event::Paced(context.progress().pacer.0.lock().times.to_record(spec.rate)));
     }
 }
 
@@ -279,7 +287,6 @@ mod tests {
     use std::sync::mpsc::{TryRecvError, channel};
 
     use super::*;
-    use crate::names::event_id::event_id;
 
     #[test]
     fn the_users_producer_gets_each_line_when_it_is_released_and_then_the_end() {
@@ -292,18 +299,5 @@ mod tests {
         pacer.end_traffic();
         assert_eq!(lines.try_recv().as_deref(), Ok("c"));
         assert_eq!(lines.try_recv(), Err(TryRecvError::Disconnected));
-    }
-
-    #[test]
-    fn the_record_has_the_first_time_of_the_best_milestone() {
-        let pacer = Pacer::default();
-        pacer.release_up_to(2, 5);
-        pacer.note(Milestone::Ack, &[event_id(1), event_id(2)], 6);
-        assert_eq!(pacer.to_record(1).milestone, Milestone::Ack);
-        for now_us in [7, 8] {
-            pacer.note(Milestone::Effect, &[event_id(2), event_id(3)], now_us);
-        }
-        let traffic = pacer.to_record(1);
-        assert_eq!((traffic.released_us, traffic.handled_us), (vec![5, 5], vec![None, Some(7)]));
     }
 }

@@ -22,7 +22,6 @@ use crate::checks::ExtraEvidence;
 use crate::checks::spec::FaultSpec;
 use crate::checks::spec::cut::{NetworkFault, ServerRole};
 use crate::evidence::Recorder;
-use crate::evidence::event::traffic::Milestone;
 use crate::evidence::event::{Event, ObservedFrame, Process};
 use crate::host::env::TrafficCounters;
 use crate::host::process::sockets::SocketOwner;
@@ -238,6 +237,7 @@ impl UnitHooks {
         request_trace::note_frame(&context, server, process, meaning);
         feature_evidence::record(&context, process, frame);
         misdirected::note_frame(&context, server, process, meaning);
+        pacer::note_response(&context, process, meaning, &frame.events);
         if let Some(injection) = chaos::frames::on_frame(&context, server, process, frame, meaning)
         {
             return Some(injection);
@@ -333,7 +333,7 @@ impl ProxyHooks for UnitHooks {
                     proxies.trace.push(|| context.recorder.now_us(), process, &action, &events);
                 }
             } else if wire::is_delivery(&kind) {
-                pacer::note(&context, process, Milestone::Delivery, &events);
+                pacer::note_delivery(&context, process, &events);
             }
             if events.is_empty() || server == ServerKind::Postgres {
                 continue;

@@ -186,8 +186,9 @@ impl<'a> Timeline<'a> {
         let last_handled = traffic.handled_us.iter().rposition(Option::is_some);
         let mut waits = Vec::new();
         for (index, (from_us, handled)) in released_us.iter().zip(&traffic.handled_us).enumerate() {
-            // The service has skipped an event only if it went on to a later one.
-            if handled.is_some() || Some(index) > last_handled {
+            // The service has skipped an event only if it acknowledged it, or handled a later one.
+            let is_waiting = Some(index) > last_handled && index >= traffic.last_passed as usize;
+            if handled.is_some() || is_waiting {
                 let to_us = handled.unwrap_or(recorded_us);
                 waits.push(Wait { from_us: *from_us, to_us, is_unfinished: handled.is_none() });
             }

@@ -47,6 +47,7 @@ fn history(traffic_s: u64, starved_s: u64, handle: fn(u64) -> Option<u64>) -> Hi
                 milestone: Milestone::Effect,
                 released_us,
                 handled_us,
+                last_passed: 0,
             }),
         ),
     ];
