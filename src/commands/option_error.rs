@@ -101,6 +101,11 @@ pub(crate) enum OptionError {
     )]
     UpgradeWithFixedSamples,
     #[error(
+        "{0} needs --upgrade; to keep it in a service file for later rehearsals, add \
+         `upgrade: {NO_UPGRADE}` there"
+    )]
+    LoadWithoutUpgrade(&'static str),
+    #[error(
         "invalid --upgrade `{value}`: expected {broker}=VERSION, postgres=VERSION or {NO_UPGRADE}"
     )]
     MalformedUpgrade { value: String, broker: BrokerKind },

@@ -24,6 +24,17 @@ pub(crate) struct LoadOptions {
 }
 
 impl LoadOptions {
+    /// The first of these options that is set.
+    pub(super) fn first_given(&self) -> Option<&'static str> {
+        let options = [
+            ("--rate", self.rate.is_some()),
+            ("--max-pause", self.max_pause.is_some()),
+            ("--max-p99", self.max_p99.is_some()),
+            ("--max-catch-up", self.max_catch_up.is_some()),
+        ];
+        options.into_iter().find_map(|(option, is_given)| is_given.then_some(option))
+    }
+
     pub(super) fn to_load(&self) -> RehearsalLoad {
         let Self { rate, max_pause, max_p99, max_catch_up } = *self;
         let spec =

@@ -35,6 +35,9 @@ impl ServerOptions {
         if broker == BrokerKind::Kafka && nodes == 2 {
             return Err(OptionError::TwoKafkaNodes);
         }
+        if let Some(option) = self.load.first_given().filter(|_| self.upgrade.is_none()) {
+            return Err(OptionError::LoadWithoutUpgrade(option));
+        }
         test.service.nodes = nodes;
         let Some(value) = upgrade else { return Ok(()) };
         if test.service.old_version.is_some() {
