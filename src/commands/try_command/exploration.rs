@@ -286,6 +286,10 @@ impl Exploration {
         if let Some(plan) = with_references.or_else(|| self.witnesses.plan_next(finished)) {
             return Some(plan);
         }
+        // Their second attempt needs more events, so it is planned with the next stage.
+        let outlasted = self.test.service.load.observe(finished);
+        let cells = finished.plan.cells.iter();
+        self.reviewed_cells.extend(cells.filter(|cell| outlasted.contains(&cell.id)).cloned());
         let plan = finished.repeat_spoiled(&self.reviewed_cells);
         self.reviewed_cells.clone_from(&finished.plan.cells);
         plan
