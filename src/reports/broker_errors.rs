@@ -21,7 +21,7 @@ const MAX_LOG_BYTES: u64 = 256 * 1024 * 1024;
 /// Lines are grouped by this many words without digits, starting at the log level.
 const KEY_WORD_COUNT: usize = 10;
 /// Parts of the errors that the runner causes itself, which say nothing about the broker.
-const CAUSED_BY_THE_RUNNER: [&str; 6] = [
+const CAUSED_BY_THE_RUNNER: [&str; 7] = [
     // It starts new bookies, and restarts a standalone server on its data.
     "(this is okay if it is the first time starting this bookie",
     "Ledger root path: /ledgers already exists",
@@ -29,6 +29,7 @@ const CAUSED_BY_THE_RUNNER: [&str; 6] = [
     "Failed to delete namespace",
     "Failed to read metadata from store",
     // It stops bookies.
+    "Could not connect to bookie",
     "Bookie handle is not available",
     "(probably bookie is down)",
 ];

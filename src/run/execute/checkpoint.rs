@@ -40,7 +40,7 @@ pub(super) fn server_run(server: &Server) -> ServerRun {
 }
 
 /// The version that the server is upgraded to. It has no time to boot, because a fault starts it.
-fn upgraded_run(server: &Server) -> Option<ServerRun> {
+pub(super) fn upgraded_run(server: &Server) -> Option<ServerRun> {
     let pin = server.key.then.as_ref()?;
     let image = server.first_node().image_of(pin)?;
     Some(ServerRun {
