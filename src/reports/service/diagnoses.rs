@@ -41,6 +41,7 @@ fn describe_symptom(diagnosis: &Diagnosis) -> &'static str {
             "the service does not start after the server has changed its version"
         }
         _ if kind == Some(CauseKind::RefusedSetting) => "the server refuses one of your settings",
+        _ if kind == Some(CauseKind::ExceedsLimit) => "events wait longer than your limit",
         Symptom::Stuck => "the service stalls or is in a crash loop",
         Symptom::Lost => "events are lost",
         Symptom::Duplicated => "events are processed twice",
@@ -120,6 +121,7 @@ fn sentences(kind: CauseKind) -> Sentences {
         CauseKind::NeedsNewVersion => NEEDS_NEW_VERSION,
         CauseKind::RefusedData => REFUSED_DATA,
         CauseKind::RefusedSetting => REFUSED_SETTING,
+        CauseKind::ExceedsLimit => EXCEEDS_LIMIT,
     }
 }
 
@@ -414,6 +416,12 @@ const REFUSED_SETTING: Sentences = Sentences {
         the service.",
     fix: "Change or remove that setting as the version's upgrade notes say, and pass the changed \
         file as a second --server-config.",
+};
+
+const EXCEEDS_LIMIT: Sentences = Sentences {
+    cause: "The service handles every event, but too late during a step of the upgrade.",
+    fix: "Look for a long backoff or timeout after a lost connection or a change of leader. A single \
+        broker pauses every client while it restarts, so rehearse with --nodes 3.",
 };
 
 const MISSING_ROLLBACK: Sentences = Sentences {

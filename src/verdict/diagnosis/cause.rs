@@ -69,6 +69,7 @@ pub(crate) enum CauseKind {
     NeedsNewVersion,
     RefusedData,
     RefusedSetting,
+    ExceedsLimit,
 }
 
 impl CauseKind {

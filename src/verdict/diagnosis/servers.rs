@@ -3,6 +3,7 @@
 use super::cause::{CauseKind, LikelyCause};
 use super::step::Step;
 use super::trace::Trace;
+use crate::checks::FindingResult;
 use crate::checks::completion::limits::CRASH_LOOP_EXITS;
 use crate::evidence::event::{Event, Exit, FaultStage};
 use crate::names::ServerKind;
@@ -48,6 +49,13 @@ pub(super) fn wrong_version(
     let serial = serial.filter(|_| !is_rolled_back);
     let refusal = serial.and_then(|serial| refused_request(unit, trace, serial));
     refusal.or_else(|| Some(fails_on(version, trace)))
+}
+
+/// A service that is only too slow. A loss or a stall has a cause of its own.
+pub(super) fn exceeds_limit(cell: &CellReport, trace: &Trace<'_>) -> Option<LikelyCause> {
+    let failed = cell.findings.iter().filter(|one| one.result == FindingResult::Violated);
+    let is_only_slow = failed.map(|one| one.check.as_str()).eq(["load"]);
+    is_only_slow.then(|| LikelyCause::new(CauseKind::ExceedsLimit, trace, ""))
 }
 
 /// A service whose crashes went on after the last change of a server's version.

@@ -11,8 +11,8 @@ const MAX_PHRASES: usize = 6;
 const MAX_SENTENCES: usize = 4;
 
 pub(super) fn describe(cause: &LikelyCause, symptom: Symptom) -> String {
-    // The result already has the statements of both events.
-    if cause.kind == CauseKind::Race {
+    // The result already has the statements of both events, or the delay and its limit.
+    if matches!(cause.kind, CauseKind::Race | CauseKind::ExceedsLimit) {
         return String::new();
     }
     match (cause.kind, &cause.refused) {
