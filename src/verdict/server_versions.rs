@@ -7,6 +7,7 @@ use super::grounds::Ground;
 use super::run_report::{RunEvidence, judge_units};
 use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
 use super::validity::EvidenceProblem;
+use crate::evidence::History;
 use crate::evidence::event::decision::{Decision, GiveUp};
 use crate::evidence::event::{Event, FaultStage, FollowUp};
 use crate::names::Cause;
@@ -102,6 +103,13 @@ pub(super) fn needs_new_version(cell: &Cell, units: &JudgedUnits<'_>) -> Option<
              rolled back; on the old one: {failure}"
         )
     })
+}
+
+/// Whether a version has exited at its start, and the server did not come back on the other one.
+pub(super) fn is_down_after_refusal(history: &History) -> bool {
+    let stages = history.all_fault_steps().map(|step| &step.stage);
+    let mut from_refusal = stages.skip_while(|stage| !matches!(stage, FaultStage::Refused { .. }));
+    from_refusal.any(|stage| matches!(stage, FaultStage::Healed { verified: false, .. }))
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use super::metrics::{self, EventCounters};
 use super::notices::UnitNotice;
 use super::receipts::swap::{UpgradeStep, upgrade_steps};
 use super::run_report::RunEvidence;
-use super::server_versions::FailedStart;
+use super::server_versions::{FailedStart, is_down_after_refusal};
 use super::timeline::{Timeline, build_timeline};
 use super::unfired::UnfiredFault;
 use super::validity::EvidenceProblem;
@@ -161,6 +161,7 @@ impl<'a> JudgedUnit<'a> {
         judged.allow_for_slowness(history, run.host.cpus, unfinished, &facts.counters.anomalies);
         judged.look_for_hang(history, run.host.cpus, quiet_ms, &facts.counters);
         judged.blame_failed_start(history);
+        judged.blame_refusal(history);
 
         let mut counts = metrics::reported_counts(history, &facts.counters, &judged.findings);
         let unpublished =
@@ -288,6 +289,18 @@ impl<'a> JudgedUnit<'a> {
         self.problems.retain(|problem| !FailedStart::explains(problem));
         let (state, reason) = (WorkState::CrashLoop, failure.describe());
         self.stalled = Some(UnfinishedWork { events: BTreeSet::new(), state, reason, quiet_ms: 0 });
+    }
+
+    /// A version that exits can leave data that the previous one cannot open either. The refusal
+    /// is evidence by itself, and explains why there is no other.
+    fn blame_refusal(&mut self, history: &History) {
+        let is_refusal = |finding: &Finding| finding.check == "takes_over";
+        if !is_down_after_refusal(history) || !self.failed_findings().any(is_refusal) {
+            return;
+        }
+        self.problems.retain(|problem| problem.cause == Cause::WrongVersion);
+        self.findings.retain(|one| is_refusal(one) || one.result != FindingResult::Violated);
+        (self.stalled, self.hang) = (None, None);
     }
 
     /// The failed findings, without `links_only`, which is about the evidence and not a guarantee.

@@ -137,10 +137,11 @@ impl SwapSpec {
         if ready.is_ok() {
             record_version(injection, server).await?;
         }
-        injection.record_healing(ready.map(|()| {
+        injection.record_healing(ready.clone().map(|()| {
             format!("the readiness probe succeeded {down_ms} ms after the server went down")
         }));
-        Ok(())
+        // Without this server, the later steps would only wait for their time limits.
+        ready
     }
 }
 
