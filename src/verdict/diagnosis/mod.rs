@@ -149,9 +149,8 @@ pub(crate) fn diagnose(
     diagnosis.mechanism.has_failed_request = trace.all_steps().any(Step::is_failure);
     // An error that the server itself gave comes before what the service made of it.
     let refused_data = servers::refused_data(&trace).filter(|_| has_failed(cell, "takes_over"));
-    let wrong_version = || servers::wrong_version(unit, cell, &trace, fault_free.as_ref());
-    let exceeds_limit = || servers::exceeds_limit(cell, &trace);
-    if let Some(cause) = refused_data.or_else(wrong_version).or_else(exceeds_limit) {
+    let of_upgrade = || servers::of_upgrade(unit, cell, &trace, fault_free.as_ref());
+    if let Some(cause) = refused_data.or_else(of_upgrade) {
         return Diagnosis { symptom: Symptom::Other, cause: Some(cause), ..diagnosis };
     }
     let refusal = fault_free.as_ref().and_then(|serial| {

@@ -34,8 +34,18 @@ pub(super) fn refused_data(trace: &Trace<'_>) -> Option<LikelyCause> {
     })
 }
 
+/// The cause of a service that an upgrade stops, or only delays for too long.
+pub(super) fn of_upgrade(
+    unit: &Unit,
+    cell: &CellReport,
+    trace: &Trace<'_>,
+    serial: Option<&Trace<'_>>,
+) -> Option<LikelyCause> {
+    wrong_version(unit, cell, trace, serial).or_else(|| exceeds_limit(cell, trace))
+}
+
 /// The cause of a service that one of the two versions cannot start or run.
-pub(super) fn wrong_version(
+fn wrong_version(
     unit: &Unit,
     cell: &CellReport,
     trace: &Trace<'_>,
@@ -52,7 +62,7 @@ pub(super) fn wrong_version(
 }
 
 /// A service that is only too slow. A loss or a stall has a cause of its own.
-pub(super) fn exceeds_limit(cell: &CellReport, trace: &Trace<'_>) -> Option<LikelyCause> {
+fn exceeds_limit(cell: &CellReport, trace: &Trace<'_>) -> Option<LikelyCause> {
     let failed = cell.findings.iter().filter(|one| one.result == FindingResult::Violated);
     let is_only_slow = failed.map(|one| one.check.as_str()).eq(["load"]);
     is_only_slow.then(|| LikelyCause::new(CauseKind::ExceedsLimit, trace, ""))
