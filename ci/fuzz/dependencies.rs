@@ -14,7 +14,6 @@ mod samples;
 
 /// The paths under which `formats` finds these in the library.
 mod names {
-    pub(crate) use ackproof::internals::BrokerKind;
 
     pub(crate) use crate::release;
 }
