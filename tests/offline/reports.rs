@@ -391,14 +391,26 @@ fn every_schema_object_is_closed_and_requires_all_its_properties() {
                 // Only a pipeline has it.
                 "/$defs/service_finding" => &["at_fault"],
                 // Each is left out if the run has nothing for it.
-                "/$defs/service" => {
-                    &["allowed", "clients", "comparison", "footprint", "known_defects", "rulings"]
-                }
+                "/$defs/service" => &[
+                    "allowed",
+                    "clients",
+                    "comparison",
+                    "footprint",
+                    "known_defects",
+                    "rulings",
+                    "upgrade_steps",
+                ],
                 // Only a failure has them.
                 "/$defs/service/properties/risks/items" => &["settings"],
                 // Only a question has them.
                 "/$defs/service/properties/inconclusive/items" => &["settings"],
-                "/$defs/service/properties/comparison" => &["accepted"],
+                "/$defs/service/properties/comparison" => &[
+                    "accepted",
+                    "clients",
+                    "old_clients",
+                    "unconfirmed_clients",
+                    "untested_clients",
+                ],
                 // An entry that only explains a failure has none.
                 "/$defs/known" => &["expires"],
                 // Only a wrapper has it.
