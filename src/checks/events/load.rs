@@ -62,6 +62,11 @@ impl LoadSpec {
         limits.into_iter().filter_map(|(limit, name, figure)| Some((limit?, name, figure)))
     }
 
+    /// Such as `the longest pause at most 10s`, for each limit.
+    pub(crate) fn describe_limits(&self) -> Vec<String> {
+        self.limits().map(|(limit, name, _)| format!("{name} at most {limit}")).collect()
+    }
+
     fn examine_step(&self, step: &StepLoad, scope: &Scope, tally: &mut Tally) {
         let place = format!("step {} of `{}`", step.number, step.fault);
         if !step.has_traffic {
@@ -97,8 +102,8 @@ impl Check for LoadSpec {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let rate = format_count(self.rate.into(), "event");
         let mut expected = format!("{rate} a second through every step");
-        for (limit, name, _) in self.limits() {
-            expected.push_str(&format!(", {name} at most {limit}"));
+        for limit in self.describe_limits() {
+            expected.push_str(&format!(", {limit}"));
         }
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);
         let Some(load) = Load::measure(history, scope) else {

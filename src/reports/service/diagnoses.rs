@@ -420,8 +420,8 @@ const REFUSED_SETTING: Sentences = Sentences {
 
 const EXCEEDS_LIMIT: Sentences = Sentences {
     cause: "The service handles every event, but too late during a step of the upgrade.",
-    fix: "Look for a long backoff or timeout after a lost connection or a change of leader. A \
-        single broker pauses every client while it restarts, so rehearse with --nodes 3.",
+    fix: "Look for a long backoff or timeout after a lost connection or a change of leader. \
+        With --nodes 1, every client also waits for the restart itself.",
 };
 
 const MISSING_ROLLBACK: Sentences = Sentences {

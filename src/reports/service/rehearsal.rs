@@ -102,11 +102,14 @@ fn setup(run: &ServiceRun<'_>, upgrade: &UpgradeFacts) -> Vec<Field> {
         }
     };
     let units = run.scenarios.iter().filter_map(|scenario| scenario.unit);
+    let loads = units.clone().filter_map(|unit| unit.load_check());
+    let limits = loads.map(|load| load.describe_limits()).max_by_key(Vec::len).unwrap_or_default();
     let services = BTreeSet::from_iter(units.filter_map(service_name));
     let services = Vec::from_iter(services.iter().map(|name| format!("`{name}`")));
     let clients = super::clients::describe(&run.report.clients.new);
     let verdict = verdict_section(run.report).heading.map(|(_, text)| text);
     let mut fields = vec![
+        ("Limits", if limits.is_empty() { "none on delays".into() } else { limits.join(", ") }),
         ("Old image", image(&upgrade.from)),
         ("New image", image(&upgrade.to)),
         ("Service", services.join(", ")),

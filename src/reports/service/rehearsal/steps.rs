@@ -110,7 +110,8 @@ fn describe(load: &Load) -> String {
     if let Some((median, p99)) = load.before.median_ms.zip(load.before.p99_ms) {
         text.push_str(&format!(" Before the first step: median {median} ms, p99 {p99} ms."));
     }
-    text + " A step's figures last until the next one. Exits are those of the service."
+    text + " A step's figures cover the events that are published until the next one. Machine is \
+        the part that waits for a CPU can explain. Exits are those of the service."
 }
 
 fn row(number: usize, mut title: String, step: &UpgradeStep) -> Vec<String> {
