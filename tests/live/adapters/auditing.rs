@@ -20,6 +20,8 @@ struct Case {
     name: String,
     /// The oldest major version of PostgreSQL that accepts the SQL.
     since: u32,
+    /// The last major version that has the feature.
+    until: Option<u32>,
     schema: String,
     effects: BTreeMap<String, String>,
     /// Each step maps the name of a connection to its SQL.
@@ -44,7 +46,8 @@ async fn auditing_keeps_the_results_of_sql_and_misses_no_change() {
         let version = database.effects_db.version().await.unwrap();
         let major: u32 = version.split('.').next().unwrap().parse().unwrap();
         let options: PgConnectOptions = database.worker_url.parse().unwrap();
-        for (index, case) in cases.iter().enumerate().filter(|(_, case)| case.since <= major) {
+        let applies = |case: &Case| (case.since..=case.until.unwrap_or(major)).contains(&major);
+        for (index, case) in cases.iter().enumerate().filter(|(_, case)| applies(case)) {
             let schema = format!("u{index}");
             let unit = database
                 .effects_db

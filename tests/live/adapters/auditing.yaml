@@ -88,12 +88,21 @@
   schema: CREATE TABLE t (id bytea, body json)
   effects: {t: id}
   run:
-    - a: SET standard_conforming_strings = off; SET bytea_output = escape
+    - a: SET bytea_output = escape
     - a: CREATE TEMP TABLE audit (n int); CREATE TEMP TABLE audit_queue (n int)
     - a: INSERT INTO t VALUES ('e-0001', E'"\\u0000"'); INSERT INTO audit VALUES (1)
     - a: DISCARD ALL
     - a: INSERT INTO t VALUES ('e-0002')
   changes: I1 I2
+
+- name: non-standard string literals do not reach the triggers
+  until: 18
+  schema: CREATE TABLE t (id bytea, body json)
+  effects: {t: id}
+  run:
+    - a: SET standard_conforming_strings = off; SET bytea_output = escape
+    - a: INSERT INTO t VALUES ('e-0001', E'"\\u0000"')
+  changes: I1
 
 - name: disabling or dropping the triggers does not stop the audit
   schema: CREATE TABLE t (id text)
