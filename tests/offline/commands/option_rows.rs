@@ -26,7 +26,6 @@ pub(super) const ROWS: &[(&str, &[Row])] = &[
     ("export", EXPORT),
     ("judge", &[("dir", "{inconclusive}", "{passed}")]),
     ("try", &[("against", "", "--against kafka=4.1.2"), ("upgrade", "", "--upgrade kafka=4.1.2")]),
-    ("try", &[("locked", "", "--locked")]),
     ("plan", &[("json", "", "--json")]),
     ("schema", &[("kind", "", "profile")]),
     ("completions", &[("shell", "bash", "fish")]),
@@ -77,6 +76,8 @@ pub(super) const NEEDS_SERVERS: &[(&str, &str)] = &[
     ("pins", "init"),
     // It needs a working directory with a service file, as in `service_file.rs`.
     ("no_file", "try chaos"),
+    // It needs a working directory with a pins file, as in `followed_pins.rs`.
+    ("locked", "try"),
 ];
 
 const SELECTION: &[Row] = &[
