@@ -1,6 +1,7 @@
 //! Lists the downtime of each step of a rolling upgrade under traffic.
 
-use super::service::rehearsal::steps::{format_time, listed_steps};
+use super::service::rehearsal::steps::listed_steps;
+use super::wording::format_short_time;
 use crate::checks::events::load::StepLoad;
 use crate::checks::format_count;
 use crate::names::identity::TRY_PROPERTY;
@@ -34,7 +35,7 @@ fn describe_load(load: &StepLoad) -> String {
     match load.pause {
         _ if !load.has_traffic => String::from("not rehearsed, because the events had run out"),
         Some(pause) if pause.is_lower_bound => String::from("no more progress"),
-        Some(pause) => format!("a pause of {}", format_time(pause.ms)),
+        Some(pause) => format!("a pause of {}", format_short_time(pause.ms)),
         None => String::from("no pause"),
     }
 }

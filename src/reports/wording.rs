@@ -436,3 +436,8 @@ pub(crate) fn finding_lines(finding: &Finding) -> [String; 4] {
 pub(crate) fn format_seconds(ms: u64) -> String {
     format!("{}.{} s", ms / 1000, ms % 1000 / 100)
 }
+
+/// Such as `850 ms` or `1.2 s`.
+pub(crate) fn format_short_time(ms: u64) -> String {
+    if ms < 1000 { format!("{ms} ms") } else { format_seconds(ms) }
+}

@@ -24,7 +24,7 @@ use crate::names::interaction::Interaction;
 use crate::names::serialized_name;
 use crate::reports::service_details::shown_line;
 use crate::reports::text::escape_line;
-use crate::reports::wording::format_seconds;
+use crate::reports::wording::format_short_time;
 use crate::wire::kafka_api_name;
 
 /// The runs of one version of a service.
@@ -159,8 +159,7 @@ fn format_trend(old: u64, new: u64, format_value: fn(u64) -> String) -> String {
 }
 
 fn format_time(us: u64) -> String {
-    let ms = us / 1000;
-    if ms < 1000 { format!("{ms} ms") } else { format_seconds(ms) }
+    format_short_time(us / 1000)
 }
 
 fn format_tenths(tenths: u64) -> String {

@@ -8,7 +8,7 @@ use crate::checks::events::load::{Delay, Load, StepLoad};
 use crate::names::Outcome;
 use crate::reports::service::facts::CRASH_SCENARIO;
 use crate::reports::service::scenario_id;
-use crate::reports::wording::format_seconds;
+use crate::reports::wording::{format_seconds, format_short_time};
 use crate::verdict::notes::UpgradeStep;
 use crate::verdict::{CellReport, RunReport};
 
@@ -140,11 +140,11 @@ fn format_delay(delay: Option<Delay>) -> String {
     let Some(Delay { ms, machine_ms, is_lower_bound }) = delay else { return NO_VALUE.to_owned() };
     let bound = if is_lower_bound { "≥ " } else { "" };
     if machine_ms > ms / 10 {
-        return format!("{bound}{} (machine: {})", format_time(ms), format_time(machine_ms));
+        return format!(
+            "{bound}{} (machine: {})",
+            format_short_time(ms),
+            format_short_time(machine_ms)
+        );
     }
-    format!("{bound}{}", format_time(ms))
-}
-
-pub(in crate::reports) fn format_time(ms: u64) -> String {
-    if ms < 1000 { format!("{ms} ms") } else { format_seconds(ms) }
+    format!("{bound}{}", format_short_time(ms))
 }
