@@ -25,7 +25,7 @@ use tokio::sync::{Notify, Semaphore, watch};
 use tokio::task::JoinSet;
 
 use self::admission::Admission;
-use self::checkpoint::{Checkpoint, server_run, upgraded_run};
+use self::checkpoint::{Checkpoint, server_runs};
 use self::cohorts::Cohorts;
 use self::head_start::HeadStarts;
 pub(crate) use self::stages::{StagePlanner, StageStatus};
@@ -328,8 +328,7 @@ async fn shut_down(servers: &ServerPool, logs: &ServerLogs) -> Vec<ServerRun> {
     let mut runs = Vec::new();
     let mut removals = JoinSet::new();
     for server in servers.booted_servers().await {
-        runs.push(server_run(&server));
-        runs.extend(upgraded_run(&server));
+        runs.extend(server_runs(&server));
         for node in &server.nodes {
             logs.save(&node.containers()).await;
         }

@@ -19,8 +19,7 @@ pub(crate) struct Checkpoint {
 
 impl Checkpoint {
     pub(super) fn add_servers<const N: usize>(&mut self, servers: [&Server; N]) {
-        let upgraded = servers.into_iter().filter_map(upgraded_run);
-        for server in servers.map(server_run).into_iter().chain(upgraded) {
+        for server in servers.into_iter().flat_map(server_runs) {
             if !self.servers.contains(&server) {
                 self.servers.push(server);
             }
@@ -28,7 +27,12 @@ impl Checkpoint {
     }
 }
 
-pub(super) fn server_run(server: &Server) -> ServerRun {
+/// One entry for each version of a server.
+pub(super) fn server_runs(server: &Server) -> Vec<ServerRun> {
+    [first_run(server)].into_iter().chain(upgraded_run(server)).collect()
+}
+
+fn first_run(server: &Server) -> ServerRun {
     ServerRun {
         kind: server.key.kind,
         pin: server.key.pin.clone(),
@@ -40,7 +44,7 @@ pub(super) fn server_run(server: &Server) -> ServerRun {
 }
 
 /// The version that the server is upgraded to. It has no time to boot, because a fault starts it.
-pub(super) fn upgraded_run(server: &Server) -> Option<ServerRun> {
+fn upgraded_run(server: &Server) -> Option<ServerRun> {
     let pin = server.key.then.as_ref()?;
     let image = server.first_node().image_of(pin)?;
     Some(ServerRun {

@@ -85,9 +85,9 @@ impl Executor {
         let mut taken = Checkpoint::default();
         taken.units.extend(all.units.remove_entry(&unit.id));
         for key in unit.used_servers() {
-            for pin in std::iter::once(&key.pin).chain(&key.then) {
-                let newest =
-                    all.servers.iter().rfind(|run| run.kind == key.kind && run.pin == *pin);
+            for version in key.versions() {
+                let mut runs = all.servers.iter();
+                let newest = runs.rfind(|run| run.kind == key.kind && run.pin == version.pin);
                 taken.servers.extend(newest.cloned());
             }
         }
