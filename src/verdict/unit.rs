@@ -173,6 +173,7 @@ impl<'a> JudgedUnit<'a> {
         let scope = judged.state.is_none().then_some(&unit.scope);
         let timeline =
             build_timeline(unit, loaded, scope, facts.totals, &judged.findings, &anomalies)?;
+        let load = Load::measure(history, &unit.scope);
         judged.details = UnitDetails {
             nearest_fault: chaos::nearest_fault(&judged, loaded, &timeline, &anomalies)?,
             timeline,
@@ -182,8 +183,8 @@ impl<'a> JudgedUnit<'a> {
             unpublished,
             is_redelivered: facts.is_redelivered,
             notices: super::notices::of_unit(unit, history, source, &judged.faults),
-            upgrade_steps: upgrade_steps(history, &unit.scope),
-            load: Load::measure(history, &unit.scope),
+            upgrade_steps: upgrade_steps(history, &unit.scope, load.as_ref()),
+            load,
         };
         super::fault_free::note_serial_defect(&mut judged, history);
         Ok(judged)

@@ -117,10 +117,13 @@ impl FollowUpResult {
 }
 
 /// The steps of a unit's upgrades and rollbacks, in order.
-pub(in crate::verdict) fn upgrade_steps(history: &History, scope: &Scope) -> Vec<UpgradeStep> {
+pub(in crate::verdict) fn upgrade_steps(
+    history: &History,
+    scope: &Scope,
+    load: Option<&Load>,
+) -> Vec<UpgradeStep> {
     let mut steps: Vec<UpgradeStep> = Vec::new();
-    let load = Load::measure(history, scope);
-    let load_until = |seq: u64| load.as_ref()?.step_ending_at(seq).cloned();
+    let load_until = |seq: u64| load?.step_ending_at(seq).cloned();
     for fault in &scope.faults {
         let FaultSpec::Swap(spec) = fault else { continue };
         let stages = stages_of(history, &spec.id);
