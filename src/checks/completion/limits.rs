@@ -4,8 +4,8 @@
 //! The judge applies `REACTION`, `UNKNOWN_TIMER`, `NACK_DELAY`, `TIME_SLACK`, `SLOWNESS_FACTOR`,
 //! `DEADLINE_SHARE`, `CRASH_LOOP_EXITS`, `REDELIVERY_LOOP`, `POISON_LOOP`, `STOP_PAUSE`,
 //! `STOP_EXITS`, `SERIAL_EVENTS`, `SERIAL_RUNS`, `WITNESS_EVENTS`, `BOOKKEEPING_WORDS`,
-//! `OFFSET_WORDS`, `DELIVERY_WORDS` and `FAILURE_WORDS` to saved histories too, so another value
-//! needs a new `verdict::REVISION`.
+//! `OFFSET_WORDS`, `DELIVERY_WORDS`, `FAILURE_WORDS` and `UPGRADE_LATE_AFTER` to saved histories
+//! too, so another value needs a new `verdict::REVISION`.
 
 use std::time::Duration;
 
@@ -72,6 +72,18 @@ limits! {
     /// The traffic after an upgrade lasts at most this long while a service has a backlog, unless
     /// `--max-catch-up` is longer.
     UPGRADE_CATCH_UP: Duration = Duration::from_secs(30);
+    /// The traffic before the first step of an upgrade, which shows the usual latency.
+    UPGRADE_LEAD_IN: Duration = Duration::from_secs(3);
+    /// The traffic between two nodes of an upgrade, which shows the latency between their steps.
+    UPGRADE_NODE_GAP: Duration = Duration::from_secs(1);
+    /// For `--max-catch-up`, an event is late if it takes this much longer than twice the median
+    /// before the first step.
+    UPGRADE_LATE_AFTER: Duration = Duration::from_secs(1);
+    /// An effect is regular if one in this many events has it. Only then does the restart after an
+    /// upgrade wait for it.
+    REGULAR_INTERVAL: usize = 10;
+    /// The scenario `long-outage` outlasts the timeouts and reconnection limits of up to a minute.
+    LONG_OUTAGE: Duration = Duration::from_secs(65);
     /// The events of one rolling restart then last about as long as a shutdown and a rebalance.
     ROLLING_EVENT_INTERVAL: Duration = Duration::from_millis(400);
     /// The delay before a failed request to a service is repeated.

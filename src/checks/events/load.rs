@@ -12,14 +12,13 @@ use self::measure::service_restarts;
 pub(crate) use self::measure::{Delay, Load, StepLoad};
 #[cfg(test)]
 pub(crate) use self::measure::{Period, Sample};
+use crate::checks::completion::limits::UPGRADE_LEAD_IN;
 use crate::checks::finding::{Tally, format_count};
 use crate::checks::spec::duration::DurationSpec;
 use crate::checks::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::names::EvidenceSource;
 
-/// The traffic before the first step, which shows the usual latency.
-const LEAD_IN_S: u32 = 3;
 pub(crate) const MAX_RATE: u32 = 2000;
 
 /// Publishes the workload at a steady rate until the last fault is over, and measures each event
@@ -49,7 +48,7 @@ impl LoadSpec {
 
     /// The number of events that precede the first step.
     pub(crate) fn lead_in(&self) -> u32 {
-        self.rate.saturating_mul(LEAD_IN_S)
+        self.rate.saturating_mul(UPGRADE_LEAD_IN.as_secs() as u32)
     }
 
     /// Each limit that is set, with the name and the value of its figure.

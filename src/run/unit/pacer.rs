@@ -13,7 +13,9 @@ use parking_lot::Mutex;
 use self::event_times::{EventTimes, Sighting};
 use super::context::UnitContext;
 use super::feed;
-use crate::checks::completion::limits::{REACTION, UPGRADE_CATCH_UP, UPGRADE_STEP_GAP};
+use crate::checks::completion::limits::{
+    REACTION, UPGRADE_CATCH_UP, UPGRADE_NODE_GAP, UPGRADE_STEP_GAP,
+};
 use crate::checks::events::load::LoadSpec;
 use crate::checks::spec::FaultSpec;
 use crate::checks::spec::frame::FrameSelector;
@@ -28,8 +30,6 @@ use crate::run::service::serial;
 use crate::wire::operation::{Meaning, Status};
 
 const TICK: Duration = Duration::from_millis(10);
-/// Shows the latency between two steps.
-const NODE_GAP: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(crate) struct Pacer(Mutex<State>);
@@ -201,7 +201,7 @@ async fn end_workload(context: &UnitContext) {
 pub(crate) async fn pause_between_nodes(context: &UnitContext) {
     if context.unit.load_check().is_some() {
         context.deadline.note_milestone();
-        wait::sleep_until(Instant::now() + NODE_GAP).await;
+        wait::sleep_until(Instant::now() + UPGRADE_NODE_GAP).await;
     }
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::checks::Scope;
+use crate::checks::completion::limits::UPGRADE_LATE_AFTER;
 use crate::checks::runner_stalls::recorded_stalls;
 use crate::evidence::History;
 use crate::evidence::event::traffic::{Milestone, PacedTraffic};
@@ -14,8 +15,6 @@ use crate::evidence::starvation::Starvation;
 /// The most points on a line of a plot.
 const MAX_SAMPLES: u64 = 300;
 const MIN_SAMPLE_US: u64 = 250_000;
-/// An event is late if it takes this much longer than twice the median before the first step.
-const LATE_AFTER_US: u64 = 1_000_000;
 
 /// What the steady traffic of one unit has shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,7 +97,8 @@ impl Load {
         let windows = step_windows(history, scope);
         let first_step_us = windows.first().map_or(timeline.end_us, |window| window.time_us.start);
         let before = timeline.period(timeline.start_us..first_step_us);
-        let late_us = LATE_AFTER_US + 2 * before.median_ms.unwrap_or(0) * 1000;
+        let late_us =
+            UPGRADE_LATE_AFTER.as_micros() as u64 + 2 * before.median_ms.unwrap_or(0) * 1000;
         let next_starts = windows.iter().skip(1).map(|window| window.time_us.start);
         let mut steps = Vec::new();
         for (window, next_us) in windows.iter().zip(next_starts.chain([timeline.end_us])) {

@@ -3,6 +3,7 @@
 
 use super::builders::FAULT_ID;
 use super::{Candidate, Scenarios};
+use crate::checks::completion::limits::LONG_OUTAGE;
 use crate::checks::spec::FaultSpec;
 use crate::checks::spec::duration::DurationSpec;
 use crate::checks::spec::interaction::{Action, InteractionFault, RequestError};
@@ -11,8 +12,6 @@ use crate::commands::try_command::steps::Step;
 use crate::names::ServerKind;
 use crate::names::interaction::{Dependency, Operation};
 
-/// Outlasts the timeouts and reconnection limits of up to a minute.
-const LONG_OUTAGE_S: u32 = 65;
 /// One event arrives during the fault, and one after it.
 const LATER_EVENTS: u32 = 2;
 /// The requests at which these faults begin, the preferred one first.
@@ -32,7 +31,7 @@ impl Scenarios<'_> {
 
     /// The unit's proxy refuses the connections, so it shares the broker of the fault-free runs.
     pub(super) fn long_outage(&self) -> Option<Candidate> {
-        let seconds = u32::from(self.service.outage_s).max(LONG_OUTAGE_S);
+        let seconds = u32::from(self.service.outage_s).max(LONG_OUTAGE.as_secs() as u32);
         let outage = InteractionFault {
             error: Some(RequestError::Disconnect),
             lasts: Some(DurationSpec::Ms(u64::from(seconds) * 1000)),

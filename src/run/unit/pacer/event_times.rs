@@ -2,11 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::checks::completion::limits::REGULAR_INTERVAL;
 use crate::evidence::event::traffic::{Milestone, PacedTraffic};
-
-/// A service does something regularly if it does so for one in this many events. Only then does
-/// its absence show a stall.
-const REGULAR_INTERVAL: usize = 10;
 
 /// What the proxy saw a service do with an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
