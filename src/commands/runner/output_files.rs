@@ -27,7 +27,11 @@ fn signatures(name: &str) -> Option<&'static [&'static [&'static str]]> {
             &["<testsuites name=\"ackproof chaos --vary\""],
         ]),
         JSON_FILE => Some(&[&["\"run\":", "\"started\":", "\"ackproof\":"]]),
-        SUMMARY_FILE => Some(&[&["# ackproof: ", " inconclusive, "], &[SUMMARY_SIGNATURE]]),
+        SUMMARY_FILE => Some(&[
+            &["# ackproof: ", " inconclusive, "],
+            &["# ackproof: ", "\n- **Rollback:** "],
+            &[SUMMARY_SIGNATURE],
+        ]),
         HTML_FILE | CONFORMANCE_PAGE => Some(&[&["<title>ackproof: ", "default-src 'none'"]]),
         CONFORMANCE_FILE => Some(&[&["\nimplementation:", "\n  ackproof: "]]),
         _ => None,
@@ -197,5 +201,20 @@ fn remove_empty_parents(dir: &Path, file: &Path) {
     for folder in file.ancestors().skip(1).filter(|folder| !folder.as_os_str().is_empty()) {
         // Fails unless the folder is empty.
         let _ = fs::remove_dir(dir.join(folder));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_pages_of_a_rehearsal_are_recognised() {
+        for name in [SUMMARY_FILE, HTML_FILE] {
+            assert!(
+                is_ackproof_output(Path::new("fixtures/testdata/rehearsal-page"), name),
+                "{name}"
+            );
+        }
     }
 }
