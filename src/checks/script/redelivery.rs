@@ -23,6 +23,7 @@ pub(super) fn no_needless_redelivery(trace: &Trace<'_>, results: &mut Results) {
             return results.mark_undecided(event, "the proxy could not read every dispatch");
         }
         let affecting = trace.triggers_of(event, message);
+        // Third and later deliveries are not checked.
         let again = message.received[1];
         let redelivered = redelivery_time(trace, message);
         if !affecting.iter().any(|trigger| trigger.started <= redelivered) {
