@@ -12,8 +12,8 @@ use super::request::{self, Request};
 use super::selection::Selection;
 use super::unit::{FixedParts, UnitTarget, build_unit};
 use super::{
-    ControlRef, PLAN_VERSION, Plan, RepeatedRuns, UnitRole, baseline, chaos, optional_capabilities,
-    reference, script, server_features, size,
+    ControlRef, PLAN_VERSION, Plan, RepeatedRuns, UnitRole, baseline, chaos, gap,
+    optional_capabilities, reference, script, server_features, size,
 };
 use crate::evidence::hashing::sha256_of;
 use crate::names::identity::{Suffix, TRY_PROPERTY, UnitId};
@@ -26,7 +26,6 @@ use crate::suite::definition::model::{Scenario, Topology};
 use crate::suite::definition::repeat::RepeatSpec;
 use crate::suite::definition::vocabulary::{OPTIONAL_CAPABILITIES, capability_applies_to};
 use crate::suite::loading::problem::Problem;
-use crate::suite::loading::source::YamlPath;
 use crate::suite::validation::rule::Rule;
 use crate::suite::validation::unsupported;
 
@@ -103,7 +102,7 @@ impl PlanBuilder {
 
     /// The first feature that the scenario needs and the runner, worker, client or broker lacks.
     fn unsupported_reason(
-        &mut self,
+        &self,
         candidate: &Candidate<'_>,
         request: &Request,
     ) -> Option<MissingCapability> {
@@ -124,7 +123,7 @@ impl PlanBuilder {
             })
             .or_else(|| script::missing_call(spec, target, current.client))
             .or_else(|| client.missing_option(&variant(None), target, request))
-            .or_else(|| self.missing_client_capability(candidate))
+            .or_else(|| missing_client_capability(candidate))
             .or_else(|| {
                 server_features::missing_feature(target, all_variants)
                     .filter(|_| self.trusts_version)
@@ -133,36 +132,6 @@ impl PlanBuilder {
                 lacks_old_client
                     .then(|| unsupported::no_client_upgrade_path(&current.client.library))
             })
-    }
-
-    /// The first required capability that the client lacks. A capability that the manifest lists
-    /// neither as supported nor as missing is reported as a problem.
-    fn missing_client_capability(
-        &mut self,
-        candidate: &Candidate<'_>,
-    ) -> Option<MissingCapability> {
-        let scenario = candidate.scenario;
-        let broker = candidate.cell.broker;
-        for (path, name) in required_capabilities(scenario, broker) {
-            if !capability_applies_to(name, broker) || OPTIONAL_CAPABILITIES.contains(&name) {
-                continue;
-            }
-            for client in candidate.client.versions() {
-                if client.capabilities.iter().any(|capability| capability == name) {
-                    continue;
-                }
-                if let Some(lack) = client.lacks.iter().find(|lack| lack.capability == name) {
-                    return Some(lack.clone());
-                }
-                let message = format!(
-                    "worker `{}` does not declare whether {} supports `{name}`",
-                    candidate.cell.worker, client.library
-                );
-                let problem = scenario.source.problem(Rule::UndecidedCapability, &path, message);
-                self.report(problem);
-            }
-        }
-        None
     }
 
     fn add_units(&mut self, candidate: &mut Candidate<'_>) {
@@ -334,7 +303,7 @@ pub(super) fn needed_capabilities<'a>(
     broker: BrokerKind,
 ) -> BTreeSet<&'a str> {
     let mut names: BTreeSet<&'a str> =
-        required_capabilities(scenario, broker).into_iter().map(|(_, name)| name).collect();
+        required_capabilities(scenario, broker).into_iter().collect();
     for rule in &scenario.spec.workload.attributes {
         if let Some(name) = rule.has.required_capability() {
             names.insert(name);
@@ -371,38 +340,45 @@ pub(super) fn all_patterns(spec: &Scenario) -> impl Iterator<Item = &String> {
     patterns.chain(changes.filter_map(|worker| worker.pattern.as_ref()))
 }
 
-/// The client capabilities that the scenario uses or lists in `needs`, with locations.
-fn required_capabilities<'a>(
-    scenario: &LoadedScenario<'a>,
-    broker: BrokerKind,
-) -> Vec<(YamlPath, &'a str)> {
+/// A required capability that the worker does not offer. One that the library lacks comes first,
+/// because no worker could then run the scenario.
+fn missing_client_capability(candidate: &Candidate<'_>) -> Option<MissingCapability> {
+    let broker = candidate.cell.broker;
+    let mut missing = Vec::new();
+    for name in required_capabilities(candidate.scenario, broker) {
+        if capability_applies_to(name, broker) && !OPTIONAL_CAPABILITIES.contains(&name) {
+            let versions = candidate.client.versions();
+            missing.extend(versions.filter_map(|client| gap::missing_in(client, name)));
+        }
+    }
+    missing.into_iter().min_by_key(MissingCapability::gap)
+}
+
+/// The client capabilities that the scenario uses or lists in `needs`.
+fn required_capabilities<'a>(scenario: &LoadedScenario<'a>, broker: BrokerKind) -> Vec<&'a str> {
     let spec = scenario.spec;
-    let mut required: Vec<(YamlPath, &'a str)> =
-        script::implied_capabilities(spec, &scenario.yaml_path);
+    let mut required: Vec<&'a str> = script::implied_capabilities(spec);
     for (name, worker) in &spec.workers {
-        let worker_path = scenario.yaml_path.key("workers").key(name);
         let is_in_share_group = spec.topology.uses_share_group(&worker.value);
         let mut changes = spec.controls.iter().filter_map(|one| one.value.change.workers.get(name));
         let is_reference_worker =
             worker.value.program.is_none() || changes.any(|change| change.pattern.is_some());
         if is_reference_worker && is_in_share_group {
-            required.push((worker_path.key("destination"), "share_groups"));
+            required.push("share_groups");
         }
-        let is_redriver = worker.value.role == crate::names::Role::Redriver;
+        let is_redriver = worker.value.role == Role::Redriver;
         if is_reference_worker && is_redriver && spec.topology.has_broker_dlq() {
-            required.push((worker_path.key("role"), "broker_dead_letters"));
+            required.push("broker_dead_letters");
         }
-        for (index, rule) in worker.value.handler.iter().enumerate() {
+        for rule in &worker.value.handler {
             let Some(capability) = rule.does.required_capability(broker) else { continue };
             // Every member of a share group can release a single record.
             if !(is_in_share_group && capability == "negative_ack") {
-                required.push((worker_path.key("handler").item(index).key("does"), capability));
+                required.push(capability);
             }
         }
     }
-    for (index, need) in spec.needs.iter().enumerate() {
-        required.push((scenario.yaml_path.key("needs").item(index), need.value.as_str()));
-    }
+    required.extend(spec.needs.iter().map(|need| need.value.as_str()));
     required
 }
 

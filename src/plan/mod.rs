@@ -16,6 +16,7 @@ mod deviation;
 pub(crate) mod external;
 mod filter;
 pub(crate) mod fingerprint;
+pub(crate) mod gap;
 pub(crate) mod ignored_options;
 pub(crate) mod images;
 mod live_run;

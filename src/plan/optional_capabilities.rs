@@ -1,8 +1,8 @@
 //! Finds an optional capability that a scenario needs and its worker does not list.
 
-use super::ClientPin;
 use super::request::Request;
 use super::unit::UnitTarget;
+use super::{ClientPin, gap};
 use crate::checks::CheckSpec;
 use crate::checks::spec::{FaultSpec, script};
 use crate::suite::definition::manifest::{ClientManifest, MissingCapability};
@@ -51,15 +51,9 @@ pub(super) fn missing_capability(
     OPTIONAL_CAPABILITIES.iter().copied().find_map(|name| {
         let client =
             producer.filter(|_| !CONSUMER_CAPABILITIES.contains(&name)).unwrap_or(consumer);
-        let is_listed = client.capabilities.iter().any(|capability| capability == name);
-        if is_listed || !is_needed(name) || !capability_applies_to(name, target.broker) {
+        if !is_needed(name) || !capability_applies_to(name, target.broker) {
             return None;
         }
-        let declared_lack = client.lacks.iter().find(|lack| lack.capability == name).cloned();
-        Some(declared_lack.unwrap_or_else(|| MissingCapability {
-            capability: name.to_owned(),
-            reason: format!("the worker for {} does not implement it", client.library),
-            url: String::from("docs/worker-protocol.md"),
-        }))
+        gap::missing_in(client, name)
     })
 }

@@ -18,7 +18,6 @@ use crate::suite::definition::manifest::{ClientManifest, MissingCapability};
 use crate::suite::definition::model::{
     DeadLetterMode, Limits, Scenario, SubscriptionType, Topology, WorkerSpec, Workload,
 };
-use crate::suite::loading::source::YamlPath;
 
 const PROTOCOL_DOC: &str = "docs/call-protocol.md";
 
@@ -109,24 +108,13 @@ pub(super) fn with_clients_as_workers(
     variant
 }
 
-/// The client capabilities that a script implies, each with its location.
-pub(super) fn implied_capabilities(
-    spec: &Scenario,
-    scenario_path: &YamlPath,
-) -> Vec<(YamlPath, &'static str)> {
-    let mut capabilities = Vec::new();
-    let Some(script) = &spec.workload.script else { return capabilities };
-    for (name, destination) in &spec.topology.destinations {
-        let path = scenario_path.key("topology").key("destinations").key(name);
-        capabilities.push((path.key("subscription"), destination.subscription.capability()));
-    }
-    let script_path = scenario_path.key("workload").key("script");
-    if script.max_deliveries.is_some() {
-        capabilities.push((script_path.key("max_deliveries"), "dead_letter_policy"));
-    }
-    if let Some(index) = script.steps.iter().position(|step| step.action == Action::Retry) {
-        capabilities.push((script_path.key("steps").item(index).key("do"), "retry_topic"));
-    }
+/// The client capabilities that a script implies.
+pub(super) fn implied_capabilities(spec: &Scenario) -> Vec<&'static str> {
+    let Some(script) = &spec.workload.script else { return Vec::new() };
+    let destinations = spec.topology.destinations.values();
+    let mut capabilities = Vec::from_iter(destinations.map(|one| one.subscription.capability()));
+    capabilities.extend(script.max_deliveries.map(|_| "dead_letter_policy"));
+    capabilities.extend(script.uses(Action::Retry).then_some("retry_topic"));
     capabilities
 }
 

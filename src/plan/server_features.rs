@@ -57,6 +57,10 @@ const FEATURES: &[Feature] = &[
 const SHARE_LIMITS: [&str; 3] =
     [DELIVERY_LIMIT, "share.partition.max.record.locks", "share.renew.acknowledge.enable"];
 
+pub(super) fn is_feature(name: &str) -> bool {
+    FEATURES.iter().any(|feature| feature.name == name)
+}
+
 /// The first feature that a scenario or one of its controls needs and the broker lacks, at either
 /// end of an upgrade.
 pub(super) fn missing_feature(

@@ -445,18 +445,15 @@ fn a_missing_capability_makes_the_cell_unsupported_and_adds_no_units() {
     let cell = plan.cells.iter().find(|cell| cell.scenario == "example/every-word").unwrap();
     assert_eq!(cell.unsupported.as_ref().unwrap().capability, "dead_letter_policy");
     assert!(plan.units.iter().all(|unit| !unit.id.contains("every-word")));
-    // It is an error if the manifest does not declare a capability that the scenario lists.
+    assert_eq!(cell.unsupported.as_ref().unwrap().gap(), gap::Gap::Client);
+    // Without the `lacks` entry, nothing is known about the library.
     let mut request = fixture_request();
     request.manifests[0].clients.values_mut().for_each(|client| client.lacks.clear());
-    let problems = build(&load(&[VALID]), &request).unwrap_err();
-    assert!(problems[0].message.contains("does not declare whether"), "{}", problems[0]);
-    // The same holds for a capability that a handler uses, even if the scenario does not list it.
-    let pulsar = request.manifests[0].clients.get_mut(&BrokerKind::Pulsar).unwrap();
-    pulsar.capabilities.retain(|capability| capability != "retry_topic");
-    let problems = build(&load(&[VALID]), &request).unwrap_err();
-    let problem =
-        problems.iter().find(|problem| problem.message.contains("`retry_topic`")).unwrap();
-    assert!(problem.rendered.contains("reconsume_later: 20 ms"), "{problem}");
+    let plan = build_or_panic(&load(&[VALID]), &request);
+    let cell = plan.cells.iter().find(|cell| cell.scenario == "example/every-word").unwrap();
+    let missing = cell.unsupported.as_ref().unwrap();
+    assert_eq!(missing.capability, "worker support for dead_letter_policy");
+    assert_eq!(missing.gap(), gap::Gap::Untested);
 }
 
 #[test]

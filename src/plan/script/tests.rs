@@ -72,7 +72,8 @@ fn a_cell_is_unsupported_without_a_capability_or_a_call() {
         let capability = |cell: Cell| cell.unsupported.map(|lack| lack.capability);
         plan.cells.into_iter().map(|cell| capability(cell).unwrap_or_default()).collect()
     };
-    assert_eq!(missing(|client| client.capabilities.clear()), [CAPABILITY; 3]);
+    let no_calls = format!("worker support for {CAPABILITY}");
+    assert_eq!(missing(|client| client.capabilities.clear()), [no_calls.as_str(); 3]);
     assert_eq!(
         missing(|client| client.vary = None),
         ["call nack_id", "call ack from several threads", ""]
@@ -94,7 +95,7 @@ fn a_worker_gets_only_the_fields_and_calls_that_it_lists() {
         let cell = plan.cells.iter().find(|cell| cell.id.contains(scenario));
         cell.unwrap().unsupported.clone().unwrap().capability
     };
-    assert_eq!(missing("several-topics"), TOPICS_CAPABILITY);
+    assert_eq!(missing("several-topics"), format!("worker support for {TOPICS_CAPABILITY}"));
     assert_eq!(missing("refused-commit"), "call begin_transaction");
 }
 

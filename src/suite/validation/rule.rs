@@ -321,8 +321,6 @@ rules! {
         "run from the checkout, or pass the worker directory with --workers"
     SameLibrary "same-library" "two workers would produce the same cell ids"
         "select one by passing its directory with --workers"
-    UndecidedCapability "undecided-capability" "a manifest omits a required capability"
-        "list it in the manifest under `capabilities` or `lacks`"
 }
 
 impl Rule {
@@ -370,7 +368,6 @@ impl Rule {
                 | Self::NoCell
                 | Self::NoWorker
                 | Self::SameLibrary
-                | Self::UndecidedCapability
         )
     }
 }

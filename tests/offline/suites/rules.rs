@@ -113,9 +113,6 @@ fn invalid_requests_produce_their_golden_diagnostics() {
         load(&files)
     };
     let suites = load_valid();
-    let mut with_needs = load_valid();
-    with_needs.suites[0].file.scenarios[0].value.needs =
-        load(&["suites/ack-timeout"]).suites[0].file.scenarios[0].value.needs.clone();
     let mut misspelt_profile = load_valid();
     for profile in &mut misspelt_profile.profiles {
         profile.file.scenarios[0].value = "example/eno".to_owned();
@@ -148,12 +145,6 @@ fn invalid_requests_produce_their_golden_diagnostics() {
         plan_errors(&misspelt_profile, |request| request.profile = Some("quick".to_owned())),
         plan_errors(&suites, |request| request.manifests = Vec::new()),
         plan_errors(&suites, |request| request.manifests.push(request.manifests[0].clone())),
-        plan_errors(&with_needs, |request| {
-            for client in request.manifests[0].clients.values_mut() {
-                client.capabilities.clear();
-                client.lacks.clear();
-            }
-        }),
     ];
     let choice = InitOptions { broker: BrokerKind::Kafka, partitions: 3 };
     let init_error = init(Path::new("suites"), choice).unwrap_err();
