@@ -233,6 +233,9 @@ pub struct CellReport {
     pub reason: String,
     /// For a hazard scenario that passed, a note such as `expected loss observed: 3 events`.
     pub hazard_shown: Option<String>,
+    /// Set if a hazard scenario passes with or without its loss, as in a broker's profile.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hazard_outcome: Option<HazardOutcome>,
     pub unsupported: Option<MissingCapability>,
     /// The lost, duplicated and reordered events.
     #[serde(rename = "marks")]
@@ -260,6 +263,14 @@ pub struct CellReport {
     pub reproduce: String,
     #[serde(skip)]
     pub(crate) notes: CellNotes,
+}
+
+/// Whether the loss that a hazard scenario expects has happened.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum HazardOutcome {
+    Occurred,
+    Prevented,
 }
 
 /// The results of a repeated scenario, and the pass rate that they establish.

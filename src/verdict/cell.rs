@@ -125,6 +125,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         cause: verdict.cause,
         reason: verdict.reason,
         hazard_shown: verdict.expected_loss,
+        hazard_outcome: None,
         unsupported: cell.unsupported.clone(),
         anomalies: details.anomalies,
         duration_ms: subject_runs.map(|unit| unit.duration_ms).fold(0, u64::saturating_add),
