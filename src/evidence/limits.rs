@@ -1,5 +1,5 @@
 //! The limits on reading a history, which may come from anyone. They bound memory and time by the
-//! size of the file, and are far above what a run writes. `docs/results/reports.md` lists them.
+//! size of the file, and are far above what a run writes.
 
 use std::io;
 use std::path::Path;
