@@ -8,8 +8,6 @@
 //! For example, a service stores a payment twice and publishes its receipt twice. The receipt is
 //! excused by `copied-message`. No rule matches the payment, so the scenario fails.
 
-#[cfg(test)]
-mod page;
 mod table;
 
 use std::collections::BTreeSet;
@@ -119,7 +117,7 @@ impl Case<'_> {
 }
 
 impl Rule {
-    /// As the manual and `ackproof explain` name it.
+    /// As `ackproof explain` names it.
     pub(crate) fn ruling_name(&self) -> &'static str {
         match self.test {
             Test::Risk(_) => "risk",

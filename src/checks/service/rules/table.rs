@@ -1,5 +1,5 @@
-//! The rules for differences, in the order in which they are applied. The manual's list and
-//! `ackproof explain` are generated from them.
+//! The rules for differences, in the order in which they are applied. `ackproof explain` prints
+//! them.
 //!
 //! A stop comes first, so that no excuse can hide work that is waiting. The excuses follow, then
 //! the questions, and then the reasons for which a difference may be no bug although nothing shows
