@@ -30,6 +30,10 @@ pub(crate) struct Interaction {
     /// which is a commit that changes rows although its statements name no event.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub method: String,
+    /// The digest of an SQL statement without its values, as `try` writes it. For a commit, that of
+    /// the write to `object`. Default: any.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub statement: String,
 }
 
 /// A server that a process depends on.
@@ -94,7 +98,13 @@ impl Interaction {
             operation,
             object: String::new(),
             method: String::new(),
+            statement: String::new(),
         }
+    }
+
+    /// Stands for all statements with its object and method.
+    pub(crate) fn without_statement(&self) -> Self {
+        Self { statement: String::new(), ..self.clone() }
     }
 
     /// Whether it goes to a server that the Compose project runs.
@@ -106,8 +116,8 @@ impl Interaction {
         self.operation == Operation::Commit && self.method == CLAIM
     }
 
-    /// Whether an observed interaction is this one. An empty object or method matches any. A claim
-    /// must be named, because its request is also observed as a plain commit.
+    /// Whether an observed interaction is this one. An empty object, method or statement matches
+    /// any. A claim must be named, because its request is also observed as a plain commit.
     pub(crate) fn matches(&self, observed: &Self) -> bool {
         let agrees = |wanted: &str, seen: &str| wanted.is_empty() || wanted == seen;
         self.worker == observed.worker
@@ -116,6 +126,7 @@ impl Interaction {
             && self.operation == observed.operation
             && agrees(&self.object, &observed.object)
             && agrees(&self.method, &observed.method)
+            && agrees(&self.statement, &observed.statement)
             && self.is_claim() == observed.is_claim()
     }
 }
@@ -149,6 +160,9 @@ impl fmt::Display for Interaction {
             (method, "") => f.write_str(method),
             (method, object) => write!(f, "{method} {object}"),
         }?;
+        if !self.statement.is_empty() {
+            write!(f, " (statement {})", self.statement)?;
+        }
         if self.is_with_store() { write!(f, " in {}", self.server) } else { Ok(()) }
     }
 }

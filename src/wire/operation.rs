@@ -26,6 +26,8 @@ pub(crate) struct FrameOperation {
     pub object: String,
     /// The SQL command or HTTP method, if it has one.
     pub method: String,
+    /// The SQL without its values, if it has any. A commit has that of its write to `object`.
+    pub statement: String,
     pub events: Vec<String>,
 }
 
@@ -134,7 +136,8 @@ pub(crate) struct InterceptedFrame {
 impl FrameOperation {
     pub(crate) fn new(operation: Operation, side: Side, events: &[String]) -> Self {
         let events = events.to_vec();
-        Self { operation, side, object: String::new(), method: String::new(), events }
+        let [object, method, statement] = Default::default();
+        Self { operation, side, object, method, statement, events }
     }
 
     pub(crate) fn into_response(self) -> Self {

@@ -114,7 +114,7 @@ impl Observation {
             if runs.len() > 2 {
                 runs_with_it.reverse();
             }
-            let steps = steps_of(&runs_with_it, events, &last_events);
+            let steps = steps_by_statement(&runs_with_it, events, &last_events);
             if steps.is_empty() {
                 observation.irregular.insert(interaction.clone());
             }
@@ -126,7 +126,7 @@ impl Observation {
     }
 
     pub(super) fn has_step(&self, interaction: &Interaction) -> bool {
-        self.steps.iter().any(|step| step.interaction == *interaction)
+        self.steps.iter().any(|step| step.interaction.without_statement() == *interaction)
     }
 
     pub(super) fn has_seen(&self, interaction: &Interaction) -> bool {
@@ -138,6 +138,43 @@ fn last_event_of_each_key(history: &History) -> BTreeSet<u32> {
     let by_key: BTreeMap<_, _> =
         history.numbered_events().map(|(ordinal, event)| (&event.key, ordinal)).collect();
     by_key.into_values().collect()
+}
+
+/// Like [`steps_of`], but a statement that a fault at its interaction could miss has steps of its
+/// own. One table can have a statement for every event, and another for each new key.
+fn steps_by_statement(
+    runs: &[&ObservedInteraction],
+    workload_events: u32,
+    last_events: &BTreeSet<u32>,
+) -> Vec<(u64, Step)> {
+    let mut steps = steps_of(runs, workload_events, last_events);
+    let [first, _, ..] = runs else { return steps };
+    let mut own_steps = Vec::new();
+    let mut own_requests = 0;
+    for statement in first.statements.iter().filter(|one| !one.interaction.is_claim()) {
+        // The text of a batch, and the number of polls, depend on timing.
+        let is_same = |other: &&ObservedInteraction| {
+            other.interaction == statement.interaction
+                && other.requests == statement.requests
+                && !other.is_sent_at_rest
+        };
+        let in_each_run: Option<Vec<_>> =
+            runs.iter().map(|run| run.statements.iter().find(is_same)).collect();
+        let Some(in_each_run) = in_each_run else { continue };
+        // `code_paths` aims at the last events of the keys, and their ids select the statement.
+        let mut events = statement.requests_by_event.keys().filter_map(|id| ordinal_of(id));
+        if statement.has_ids && events.any(|event| last_events.contains(&event)) {
+            continue;
+        }
+        own_steps.extend(steps_of(&in_each_run, workload_events, last_events));
+        own_requests += statement.requests;
+    }
+    let has_no_others = runs.iter().all(|run| run.requests == own_requests);
+    if has_no_others && own_steps.iter().any(|(_, step)| step.is_per_event) {
+        steps.clear();
+    }
+    steps.extend(own_steps);
+    steps
 }
 
 /// The steps of one interaction, each with its time in the first run.
@@ -225,6 +262,7 @@ mod tests {
             start_ups: 0,
             after_rejoin: 0,
             is_sent_at_rest: false,
+            statements: Vec::new(),
         }
     }
 
@@ -241,6 +279,29 @@ mod tests {
         assert_eq!(steps(true, [(3, [3, 2, 1]); 2]), [[1, 2, 3]]);
         assert_eq!(steps(false, [(6, [1, 1, 1]); 2]).len(), 2);
         assert_eq!(steps(false, [(30, [1, 1, 1]), (9, [1, 1, 0])]), [[1, 2]]);
+    }
+
+    #[test]
+    fn a_statement_has_its_own_step_if_a_fault_at_its_table_could_miss_it() {
+        let statements = |has_ids: bool, runs: [[(u32, [u32; 3]); 2]; 2]| {
+            let runs = runs.map(|counts| {
+                let mut whole = observed(has_ids, (counts[0].0 + counts[1].0, [1, 1, 1]));
+                for (name, counts) in ["insert", "upsert"].into_iter().zip(counts) {
+                    let mut statement = observed(has_ids, counts);
+                    name.clone_into(&mut statement.interaction.statement);
+                    whole.statements.push(statement);
+                }
+                whole
+            });
+            let steps = steps_by_statement(&runs.each_ref(), 3, &BTreeSet::from([3]));
+            let firsts = steps.into_iter().filter(|(_, step)| step.nth == 1);
+            Vec::from_iter(firsts.map(|(_, step)| step.interaction.statement))
+        };
+        let (once, always, batched) = ((1, [1, 0, 0]), (3, [1, 1, 1]), (2, [1, 1, 1]));
+        assert_eq!(statements(false, [[once, always]; 2]), ["insert", "upsert"]);
+        assert_eq!(statements(true, [[once, always]; 2]), ["", "insert"]);
+        assert_eq!(statements(false, [[once, always], [once, batched]]), ["", "insert"]);
+        assert_eq!(statements(false, [[always, batched], [batched, always]]), [""]);
     }
 
     #[test]

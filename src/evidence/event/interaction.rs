@@ -30,6 +30,9 @@ pub struct ObservedInteraction {
     /// Whether it went on after the service had finished its work, as a poll or a heartbeat does.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_sent_at_rest: bool,
+    /// The same counts for each of its SQL statements, if it has several.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) statements: Vec<Self>,
 }
 
 /// The requests of one kind that brokers of a cluster refused, because another serves the topic.

@@ -141,8 +141,8 @@ mod tests {
             }
         };
         let (object, method) = (String::from("jobs"), method.to_owned());
-        let operation =
-            FrameOperation { operation: Operation::Write, side, object, method, events };
+        let write = FrameOperation::new(Operation::Write, side, &events);
+        let operation = FrameOperation { object, method, ..write };
         Meaning { operations: vec![operation], ..Meaning::default() }
     }
 

@@ -12,6 +12,7 @@ use crate::names::interaction::{Interaction, Operation};
 
 /// Generated table or topic names could otherwise grow the log without limit.
 const MAX_INTERACTIONS: usize = 500;
+const MAX_STATEMENTS: usize = 16;
 const MAX_EVENTS: usize = 10_000;
 const MAX_TIMES: usize = 16;
 /// A server has usually applied a request by then, and one more poll has seen it.
@@ -22,6 +23,7 @@ pub(crate) struct RequestLog(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
+    /// Their keys have no statement.
     entries: BTreeMap<Interaction, Entry>,
     /// The processes whose start-up is over.
     working: BTreeSet<Process>,
@@ -54,6 +56,7 @@ struct Entry {
     events_seen: usize,
     /// The processes that sent it during their start-up.
     starting: BTreeSet<Process>,
+    statements: BTreeMap<Interaction, Self>,
 }
 
 impl RequestLog {
@@ -128,7 +131,7 @@ impl RequestLog {
     pub(crate) fn note_known(&self, interaction: &Interaction) {
         let entries = &mut self.0.lock().entries;
         if entries.len() < MAX_INTERACTIONS {
-            entries.entry(interaction.clone()).or_insert_with_key(Entry::new);
+            entries.entry(interaction.without_statement()).or_insert_with_key(Entry::new);
         }
     }
 
@@ -152,12 +155,15 @@ impl RequestLog {
                 state.acknowledged.insert((interaction.worker.clone(), event.clone()));
             }
         }
-        if state.entries.len() == MAX_INTERACTIONS && !state.entries.contains_key(interaction) {
-            return;
-        }
-        let entry = state.entries.entry(interaction.clone()).or_insert_with_key(Entry::new);
+        let key = interaction.without_statement();
+        let Some(entry) = bounded_entry(&mut state.entries, key, MAX_INTERACTIONS) else { return };
         if state.working.contains(process) || interaction.is_claim() {
             entry.count(events, &sequence.ordered, now_us);
+            let statement =
+                bounded_entry(&mut entry.statements, interaction.clone(), MAX_STATEMENTS);
+            if let Some(statement) = statement {
+                statement.count(events, &sequence.ordered, now_us);
+            }
         } else if !entry.starting.contains(process) {
             entry.starting.insert(process.clone());
             entry.observed.start_ups += 1;
@@ -165,21 +171,24 @@ impl RequestLog {
     }
 
     pub(crate) fn count_after_rejoin(&self, interaction: &Interaction) {
-        if let Some(entry) = self.0.lock().entries.get_mut(interaction) {
+        if let Some(entry) = self.0.lock().entries.get_mut(&interaction.without_statement()) {
             entry.observed.after_rejoin = entry.observed.after_rejoin.saturating_add(1);
         }
     }
 
     /// Notes that the services have had no work since this time.
     pub(crate) fn note_rest(&self, since_us: u64) {
-        for Entry { observed, .. } in self.0.lock().entries.values_mut() {
-            observed.is_sent_at_rest |= observed.last_us > since_us;
+        for Entry { observed, statements, .. } in self.0.lock().entries.values_mut() {
+            let parts = statements.values_mut().map(|statement| &mut statement.observed);
+            for observed in parts.chain([observed]) {
+                observed.is_sent_at_rest |= observed.last_us > since_us;
+            }
         }
     }
 
     pub(crate) fn take_interactions(&self) -> Vec<ObservedInteraction> {
         let entries = std::mem::take(&mut self.0.lock().entries);
-        let is_distinct = |observed: &&ObservedInteraction| {
+        let is_distinct = |observed: &ObservedInteraction| {
             if observed.has_ids || !observed.interaction.is_claim() {
                 return true;
             }
@@ -189,8 +198,18 @@ impl RequestLog {
             let commits = entries.get(&commit).map_or(0, |entry| entry.observed.requests);
             commits.saturating_sub(observed.requests) > 1
         };
-        entries.values().map(|entry| &entry.observed).filter(is_distinct).cloned().collect()
+        entries.values().map(Entry::totals).filter(is_distinct).collect()
     }
+}
+
+/// `None` if the interaction is new and there is no room for it.
+fn bounded_entry(
+    entries: &mut BTreeMap<Interaction, Entry>,
+    interaction: Interaction,
+    limit: usize,
+) -> Option<&mut Entry> {
+    let has_room = entries.len() < limit || entries.contains_key(&interaction);
+    has_room.then(|| entries.entry(interaction).or_insert_with_key(Entry::new))
 }
 
 impl Arrivals {
@@ -223,8 +242,18 @@ impl Entry {
             start_ups: 0,
             after_rejoin: 0,
             is_sent_at_rest: false,
+            statements: Vec::new(),
         };
-        Self { observed, first_event: None, events_seen: 0, starting: BTreeSet::new() }
+        let (starting, statements) = Default::default();
+        Self { observed, first_event: None, events_seen: 0, starting, statements }
+    }
+
+    fn totals(&self) -> ObservedInteraction {
+        let mut totals = self.observed.clone();
+        if self.statements.len() > 1 {
+            totals.statements.extend(self.statements.values().map(Self::totals));
+        }
+        totals
     }
 
     fn count(&mut self, own_events: &[String], worker_events: &[String], now_us: u64) {
@@ -274,6 +303,25 @@ mod tests {
         let deletes = log.take_interactions().pop().expect("an interaction");
         assert_eq!((deletes.requests, deletes.has_ids), (2, false));
         assert_eq!(Vec::from_iter(deletes.requests_by_event), [(String::from("e-0001"), 1)]);
+    }
+
+    #[test]
+    fn the_statements_of_an_interaction_are_listed_only_if_it_has_several() {
+        let process = Process { worker: String::from("consumer"), incarnation: 1 };
+        let write = Interaction::any("consumer", Dependency::Database, Operation::Write);
+        for (statements, expected) in [(["a", "b", "b"], vec![1, 2]), (["a"; 3], Vec::new())] {
+            let log = RequestLog::default();
+            log.note_working(&process);
+            for statement in statements.map(String::from) {
+                log.count(&process, &Interaction { statement, ..write.clone() }, &[], 0);
+            }
+            let observed = log.take_interactions().remove(0);
+            assert_eq!((&observed.interaction, observed.requests), (&write, 3));
+            assert_eq!(
+                Vec::from_iter(observed.statements.iter().map(|one| one.requests)),
+                expected
+            );
+        }
     }
 
     #[test]

@@ -107,50 +107,59 @@ pub(super) fn name_at(tokens: &[&[u8]]) -> Option<String> {
     is_name.then(|| name.to_lowercase().chars().take(NAME_MAX).collect())
 }
 
-/// The accesses of the open transaction.
+/// The accesses of the open transaction, each as the commit that would be named after it.
 #[derive(Debug, Default)]
 pub(crate) struct Transaction {
-    first_read: Option<String>,
-    first_write: Option<String>,
-    first_fallback: Option<String>,
+    first_read: Option<FrameOperation>,
+    first_write: Option<FrameOperation>,
+    first_fallback: Option<FrameOperation>,
     /// For each table, the events whose first write went to it. A commit is named by event, so
     /// that its name does not depend on which events share a batch.
-    events_by_table: Vec<(String, Vec<String>)>,
+    commits: Vec<FrameOperation>,
     written_events: HashSet<String>,
     /// The events in the rows that its writes returned.
     returned_events: BTreeSet<String>,
 }
 
 impl Transaction {
-    /// Notes a statement for these events, and returns its operation.
-    pub(crate) fn run(&mut self, access: &Access, events: &[String]) -> FrameOperation {
+    /// Notes a statement for these events, and returns its operation. `sql` has no values.
+    pub(crate) fn run(&mut self, access: &Access, sql: &str, events: &[String]) -> FrameOperation {
+        let request = FrameOperation { statement: sql.to_owned(), ..access.request(events) };
         if access.operation == Operation::Write {
-            self.note_write(&access.table, events);
+            self.note_write(&request);
         } else {
-            self.first_read.get_or_insert_with(|| access.table.clone());
+            self.first_read.get_or_insert_with(|| commit_of(&request));
         }
-        access.request(events)
+        request
     }
 
     /// Like [`Self::run`], for a statement with a fallback name. It names a commit only if nothing
     /// else does, so that a `TRUNCATE` of a staging table does not hide the real write.
-    pub(super) fn run_fallback(&mut self, access: &Access, events: &[String]) -> FrameOperation {
+    pub(super) fn run_fallback(
+        &mut self,
+        access: &Access,
+        sql: &str,
+        events: &[String],
+    ) -> FrameOperation {
+        let request = FrameOperation { statement: sql.to_owned(), ..access.request(events) };
         if access.operation == Operation::Write || !events.is_empty() {
-            self.first_fallback.get_or_insert_with(|| access.table.clone());
+            self.first_fallback.get_or_insert_with(|| commit_of(&request));
         }
-        access.request(events)
+        request
     }
 
-    fn note_write(&mut self, table: &str, events: &[String]) {
-        self.first_write.get_or_insert_with(|| table.to_owned());
-        for event in events {
+    fn note_write(&mut self, write: &FrameOperation) {
+        self.first_write.get_or_insert_with(|| commit_of(write));
+        for event in &write.events {
             if self.written_events.len() == EVENTS_MAX || self.written_events.contains(event) {
                 continue;
             }
             self.written_events.insert(event.clone());
-            match self.events_by_table.iter_mut().find(|(known, _)| known == table) {
-                Some((_, written)) => written.push(event.clone()),
-                None => self.events_by_table.push((table.to_owned(), vec![event.clone()])),
+            if let Some(commit) = self.commits.iter_mut().find(|one| one.object == write.object) {
+                commit.events.push(event.clone());
+            } else {
+                self.commits
+                    .push(FrameOperation { events: vec![event.clone()], ..commit_of(write) });
             }
         }
     }
@@ -161,19 +170,15 @@ impl Transaction {
     }
 
     /// The operations of its commit. A transaction without a write or an event has no name.
-    pub(crate) fn commit(mut self, events: &[String]) -> Vec<FrameOperation> {
-        if self.events_by_table.is_empty() {
+    pub(crate) fn commit(self, events: &[String]) -> Vec<FrameOperation> {
+        let mut operations = self.commits;
+        if operations.is_empty() {
             // A query can write through a function.
             let read = self.first_read.filter(|_| !events.is_empty());
-            let table = self.first_write.or(read).or(self.first_fallback).unwrap_or_default();
-            self.events_by_table.push((table, events.to_vec()));
+            let named = self.first_write.or(read).or(self.first_fallback);
+            let commit = named.unwrap_or_else(unnamed_commit);
+            operations.push(FrameOperation { events: events.to_vec(), ..commit });
         }
-        let commit = |(object, events)| FrameOperation {
-            object,
-            events,
-            ..FrameOperation::new(Operation::Commit, Side::Request, &[])
-        };
-        let mut operations = Vec::from_iter(self.events_by_table.into_iter().map(commit));
         if events.is_empty() && !self.returned_events.is_empty() {
             let events = Vec::from_iter(self.returned_events);
             let plain = operations[0].clone();
@@ -181,6 +186,16 @@ impl Transaction {
         }
         operations
     }
+}
+
+fn unnamed_commit() -> FrameOperation {
+    FrameOperation::new(Operation::Commit, Side::Request, &[])
+}
+
+/// A commit that is named after this request, and has no events yet.
+fn commit_of(request: &FrameOperation) -> FrameOperation {
+    let object = request.object.clone();
+    FrameOperation { object, statement: request.statement.clone(), ..unnamed_commit() }
 }
 
 #[cfg(test)]

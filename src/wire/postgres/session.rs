@@ -271,7 +271,7 @@ impl Session {
         let own_events: Vec<String> = index.events_in(rows).take(EVENTS_MAX).collect();
         self.add_events(&own_events);
         if let Some(access) = &self.copy_access {
-            let write = self.transaction.run(access, &own_events);
+            let write = self.transaction.run(access, "", &own_events);
             self.meaning.operations.push(FrameOperation { side: Side::OneWay, ..write });
         }
     }
@@ -316,10 +316,12 @@ impl Session {
             if let Some(access) = access {
                 // A statement without an id works for the events of its transaction.
                 let events = if own_events.is_empty() { &self.events } else { own_events };
+                let sql =
+                    self.meaning.sql.as_ref().map(SqlText::without_values).unwrap_or_default();
                 self.meaning.operations.push(if *has_fallback_name {
-                    self.transaction.run_fallback(access, events)
+                    self.transaction.run_fallback(access, &sql, events)
                 } else {
-                    self.transaction.run(access, events)
+                    self.transaction.run(access, &sql, events)
                 });
             }
         }

@@ -148,7 +148,8 @@ impl Matrix<'_> {
             && server.is_empty()
             && !READ_COMMANDS.contains(&interaction.method.as_str());
         let method = if is_plain_read { "" } else { &interaction.method };
-        let number = if step.nth > 1 { step.nth.to_string() } else { String::new() };
+        let number = self.number(combination.step);
+        let number = if number > 1 { number.to_string() } else { String::new() };
         let position =
             if combination.has_usual_position() { "" } else { combination.position.name() };
         let operation = name_of(interaction.operation);
@@ -165,6 +166,23 @@ impl Matrix<'_> {
             position,
         ];
         join_words(&parts)
+    }
+
+    /// The steps of single statements are numbered after the other steps of their interaction, and
+    /// those of every event first. A rarer statement thus takes no name from the usual request.
+    fn number(&self, index: usize) -> usize {
+        let steps = &self.flow.steps;
+        if steps[index].interaction.statement.is_empty() {
+            return steps[index].nth as usize;
+        }
+        let rank = |index: usize| {
+            let step = steps[index];
+            (!step.interaction.statement.is_empty(), !step.is_per_event, index)
+        };
+        let interaction = steps[index].interaction.without_statement();
+        let is_namesake =
+            |other: &usize| steps[*other].interaction.without_statement() == interaction;
+        (0..steps.len()).filter(is_namesake).filter(|other| rank(*other) <= rank(index)).count()
     }
 
     /// Tells apart a store's objects that differ only in punctuation or case, as `a` and `a:*` do.

@@ -82,6 +82,27 @@ pub(in crate::commands::try_command) fn random_behaviour(
 }
 
 #[test]
+fn a_rarer_statement_gets_its_own_fault_and_leaves_the_usual_name_alone() {
+    let service = service(false);
+    let mut behaviour = Behaviour::typical(&service);
+    for (statement, is_per_event) in [("upsert", true), ("insert", false)] {
+        let mut write = step("consumer", Database, Write, "labels");
+        statement.clone_into(&mut write.interaction.statement);
+        let events = BTreeSet::new();
+        behaviour.normal.steps.insert(1, Step { has_ids: false, is_per_event, events, ..write });
+    }
+    let candidates = Scenarios { service: &service, behaviour: &behaviour }.candidates();
+    for (name, statement, event) in
+        [("error-write-labels", "upsert", Some(7)), ("error-write-labels-2", "insert", None)]
+    {
+        let candidate = candidates.iter().find(|one| one.name == name).expect(name);
+        let fault = candidate.scenario.faults[0].as_interaction().expect("a fault");
+        assert!(candidate.is_default, "{name}");
+        assert_eq!((fault.at.statement.as_str(), fault.event), (statement, event));
+    }
+}
+
+#[test]
 fn each_combination_runs_has_an_equivalent_that_runs_cannot_occur_or_is_listed() {
     let service = service(true);
     for seed in 0..60 {

@@ -98,7 +98,8 @@ impl Scenarios<'_> {
                 // The matrix has kills and rebalances for the steps of these flows.
                 let at_work =
                     flows.iter().filter(|flow| !matches!(flow.setting, Setting::StartUp(_)));
-                if at_work.flat_map(|flow| &flow.steps).any(|step| step.interaction == *request) {
+                let mut steps = at_work.flat_map(|flow| &flow.steps);
+                if steps.any(|step| step.interaction.without_statement() == *request) {
                     continue;
                 }
                 if is_effect(request) && !self.behaviour.normal.has_seen(request) {

@@ -46,7 +46,8 @@ pub(super) struct Forecast {
 }
 
 impl Forecast {
-    pub(crate) fn run(&mut self, action: &Action, own_events: &[String]) -> Step {
+    /// `sql` is the text of the request, without its values.
+    pub(crate) fn run(&mut self, action: &Action, sql: &str, own_events: &[String]) -> Step {
         let operations = match action {
             Action::Begin | Action::Commit => self.commit(),
             Action::SchemaChange => {
@@ -60,16 +61,16 @@ impl Forecast {
                 vec![access.request(events)]
             }
             Action::SetAutocommit(true) if !self.autocommit => self.commit(),
-            Action::Read(target) => self.access(Operation::Read, target, own_events),
+            Action::Read(target) => self.access(Operation::Read, target, sql, own_events),
             Action::Write(target) | Action::Call(target) => {
-                self.access(Operation::Write, target, own_events)
+                self.access(Operation::Write, target, sql, own_events)
             }
             // Drivers and pools call built-in functions, but never with an event's id.
             Action::Function(target) if !own_events.is_empty() => {
-                self.access(Operation::Write, target, own_events)
+                self.access(Operation::Write, target, sql, own_events)
             }
             Action::Function(target) if !is_session_function(&target.name) => {
-                self.access(Operation::Read, target, own_events)
+                self.access(Operation::Read, target, sql, own_events)
             }
             _ => Vec::new(),
         };
@@ -95,6 +96,7 @@ impl Forecast {
         &mut self,
         operation: Operation,
         target: &Target,
+        sql: &str,
         own_events: &[String],
     ) -> Vec<FrameOperation> {
         for event in own_events {
@@ -107,7 +109,7 @@ impl Forecast {
         let access = Access { operation, command, table: target.name.to_lowercase() };
         // A statement without an id works for the events of its transaction.
         let events = if own_events.is_empty() { &self.events } else { own_events };
-        let mut operations = vec![self.transaction.run(&access, events)];
+        let mut operations = vec![self.transaction.run(&access, sql, events)];
         if self.autocommit && !self.in_transaction {
             operations.extend(self.commit());
         }

@@ -47,6 +47,17 @@ fn the_commit_of_a_batch_is_named_for_each_event() {
 }
 
 #[test]
+fn a_commit_and_its_response_have_the_statement_of_the_first_write() {
+    let messages = [">Qbegin; insert into a values (1)|", ">Qdelete from b|", ">Qcommit|"];
+    let responses = ["<CBEGIN|", "<CINSERT 0 1|", "<ZT", "<CDELETE 1|", "<ZT", "<CCOMMIT|", "<ZI"];
+    let frames = frames(&[&messages[..], &responses].concat());
+    let all = frames.into_iter().flat_map(|frame| frame.meaning.operations);
+    let commits = all.filter(|one| one.operation == crate::names::interaction::Operation::Commit);
+    let statements = Vec::from_iter(commits.map(|commit| commit.statement));
+    assert_eq!(statements, ["begin; insert into a values (?)"; 2]);
+}
+
+#[test]
 fn a_statement_of_a_long_transaction_names_only_its_own_event() {
     let count = EVENTS_MAX + 1;
     let mut messages =

@@ -15,6 +15,7 @@ use crate::checks::spec::cut::{NetworkFault, ServerRole};
 use crate::checks::spec::frame::{FrameAction, FrameSelector};
 use crate::checks::spec::interaction::{Handling, InteractionFault, RequestError};
 use crate::evidence::event::Process;
+use crate::evidence::hashing::sha256_of;
 use crate::names::interaction::{CLAIM, Dependency, Interaction, Operation};
 use crate::names::unique_names::UniqueNames;
 use crate::names::{ServerKind, kind_matches};
@@ -30,6 +31,8 @@ use crate::servers::brokers::UnitNames;
 use crate::servers::proxy::{FrameInjection, ProxyAction};
 use crate::wire::operation::{FrameOperation, Meaning, Side};
 use crate::wire::{self, Frame, refusal};
+
+const DIGEST_CHARS: usize = 8;
 
 /// The kinds of frame that the unit's faults must see before they are forwarded.
 pub(crate) fn wanted_kinds(unit: &Unit, server: ServerKind) -> BTreeSet<String> {
@@ -161,10 +164,20 @@ fn to_request<'a>(
     let interaction = Interaction {
         object,
         method: parsed.method.clone(),
+        statement: statement_digest(&context.unique_names, &parsed.statement),
         ..Interaction::any(context.worker_name(process), dependency, parsed.operation)
     };
     let bytes = frame.bytes.len() as u64;
     Some(Request { process, interaction, side: parsed.side, events, label: &frame.kind, bytes })
+}
+
+/// Identifies a statement in every unit. A suite cannot have the text, which may need redaction.
+fn statement_digest(unique_names: &UniqueNames, sql: &str) -> String {
+    if sql.is_empty() {
+        return String::new();
+    }
+    let hash = sha256_of(unique_names.normalize(sql).as_bytes());
+    format!("sql-{}", &hash[..DIGEST_CHARS])
 }
 
 /// The name of a topic in a form that is the same in every unit, such as `{topic}-out`.

@@ -170,8 +170,9 @@ impl MysqlDissector {
 
     fn query(&mut self, body: &[u8]) -> ParsedFrame {
         let sql = self.sql(skip_attributes(body, self.capabilities).unwrap_or_default());
-        let request = self.run(sql::parse(sql));
-        self.enqueue("Query", request, Some(sql.without_values()))
+        let text = sql.without_values();
+        let request = self.run(sql::parse(sql), &text);
+        self.enqueue("Query", request, Some(text))
     }
 
     fn prepare(&mut self, body: &[u8]) -> ParsedFrame {
@@ -196,7 +197,7 @@ impl MysqlDissector {
             _ => prepared.parameters.execute_bulk(body),
         });
         let text = prepared.text.clone();
-        let request = Request { statement_id: Some(id), ..self.run(vec![statement]) };
+        let request = Request { statement_id: Some(id), ..self.run(vec![statement], &text) };
         Some(self.enqueue("Execute", request, Some(text)))
     }
 
@@ -218,16 +219,16 @@ impl MysqlDissector {
     }
 
     fn run_action(&mut self, action: Action) -> Request {
-        self.run(vec![Statement { action, events: Vec::new() }])
+        self.run(vec![Statement { action, events: Vec::new() }], "")
     }
 
-    fn run(&mut self, statements: Vec<Statement>) -> Request {
+    fn run(&mut self, statements: Vec<Statement>, text: &str) -> Request {
         let mut request = Request { events: self.forecast.events.clone(), ..Request::default() };
         for Statement { action, mut events } in statements {
             if events.is_empty() {
                 events.clone_from(&self.events_by_generated_id);
             }
-            request.steps.push_back(self.forecast.run(&action, &events));
+            request.steps.push_back(self.forecast.run(&action, text, &events));
             request.events.extend(events);
         }
         request

@@ -101,11 +101,11 @@ impl Session {
         if let Some(queue) = &mut self.queue {
             queue.has_write |= is_write;
             queue.events.extend(request.events.iter().cloned());
-            request.operations.push(queue.accesses.run(&access, &request.events));
+            request.operations.push(queue.accesses.run(&access, "", &request.events));
             return;
         }
         let mut implicit = Transaction::default();
-        request.operations.push(implicit.run(&access, &request.events));
+        request.operations.push(implicit.run(&access, "", &request.events));
         if is_write {
             request.operations.extend(implicit.commit(&request.events));
         }

@@ -172,6 +172,30 @@ fn an_operation_is_selected_on_the_side_of_its_action() {
 }
 
 #[test]
+fn a_fault_at_one_statement_passes_over_the_others_of_its_table() {
+    let write = |statement: &str| Interaction {
+        statement: statement.to_owned(),
+        ..Interaction::any("consumer", Dependency::Database, Operation::Write)
+    };
+    for (planned, expected) in [("insert", ["-", "f"]), ("", ["f", "-"])] {
+        let fault = json!({"interaction": {"id": "f", "at": write(planned), "action": "error"}});
+        let unit = Unit::new(&[fault]);
+        unit.log.note_working(&unit.sender);
+        let selected = ["upsert", "insert"].map(|statement| {
+            unit.offer(View::Operation(&Request {
+                process: &unit.sender,
+                interaction: write(statement),
+                side: Side::Request,
+                events: Vec::new(),
+                label: "Execute",
+                bytes: 1,
+            }))
+        });
+        assert_eq!(selected, expected);
+    }
+}
+
+#[test]
 fn a_request_without_an_id_is_selected_for_an_event_that_has_arrived_alone() {
     for (alone, expected) in [(true, ["-", "f"]), (false, ["-", "-"])] {
         let read = Interaction::any("consumer", Dependency::Database, Operation::Read);
