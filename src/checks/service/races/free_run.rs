@@ -60,9 +60,14 @@ impl Testimony {
         self.rulings.contains_key(&table.label())
     }
 
-    /// Whether some table has rows that only another order gives.
-    pub(in crate::checks::service) fn depends_on_order(&self) -> bool {
-        self.rulings.values().any(|ruling| matches!(ruling, Ruling::Explained | Ruling::Excused))
+    /// The labels of the tables with rows that only another order gives.
+    pub(in crate::checks::service) fn reordered_tables(&self) -> Vec<&String> {
+        let is_reordered = |ruling: &Ruling| matches!(ruling, Ruling::Explained | Ruling::Excused);
+        self.rulings
+            .iter()
+            .filter(|(_, ruling)| is_reordered(ruling))
+            .map(|(label, _)| label)
+            .collect()
     }
 
     pub(in crate::checks::service) fn is_undecided_on(&self, table: &Table) -> bool {

@@ -49,7 +49,31 @@ pub(super) fn assess(run: &RiskRun<'_>) -> Assessment {
             })
         }))
     });
-    Assessment::strongest(assessments)
+    let has_ranks = |label: &&String| {
+        let mut own = actual.iter().filter(|(place, _)| place.name == **label);
+        own.any(|(_, ranks)| ranks.keys().any(|event| !event.is_empty()))
+    };
+    let reordered = run.spec.learned.testimony.reordered_tables();
+    let unranked = reordered.into_iter().find(|label| !has_ranks(label));
+    let redrive =
+        unranked.and_then(|label| overtaken_redrive(run.histories.run, &sequences, label));
+    Assessment::strongest(assessments.chain(redrive.map(Assessment::Observed)))
+}
+
+/// Writes without an event id have no rank, but a redrive follows the events that were delivered
+/// before it. `place` has rows that only another order gives.
+fn overtaken_redrive(history: &History, sequences: &[Vec<&str>], place: &str) -> Option<Evidence> {
+    let redriven = redriven_events(history);
+    let redrive =
+        history.records().iter().find(|one| matches!(one.event, Event::Redriven { .. }))?;
+    let precedes_redrive = |event: &str| {
+        !redriven.contains(event)
+            && history.delivery_times(event).iter().any(|at_us| *at_us < redrive.at_us)
+    };
+    let mut pairs = sequences.iter().flat_map(|events| events.windows(2));
+    let pair = pairs.find(|pair| redriven.contains(pair[0]) && precedes_redrive(pair[1]))?;
+    let [place, earlier, later] = [place, pair[0], pair[1]].map(str::to_owned);
+    Some(Evidence::Overtaken { place, earlier, later })
 }
 
 fn first_swapped<'a>(pairs: &[(&'a str, &'a str)], ranks: &Ranks) -> Option<(&'a str, &'a str)> {
@@ -61,10 +85,10 @@ fn first_swapped<'a>(pairs: &[(&'a str, &'a str)], ranks: &Ranks) -> Option<(&'a
 fn events_by_key<'a>(run: &RiskRun<'a>) -> Vec<Vec<&'a str>> {
     let history = run.histories.run;
     let redriven = redriven_events(history);
-    let dead_letters = if run.spec.learned.testimony.depends_on_order() {
-        &dlq_events(recorded_tables(history)) - &redriven
-    } else {
+    let dead_letters = if run.spec.learned.testimony.reordered_tables().is_empty() {
         &dlq_events(recorded_tables(history)) | &redriven
+    } else {
+        &dlq_events(recorded_tables(history)) - &redriven
     };
     let topics = if spans_topics(history) { topics_by_event(history) } else { BTreeMap::new() };
     let mut sequences: BTreeMap<_, Vec<&str>> = BTreeMap::new();

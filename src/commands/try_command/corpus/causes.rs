@@ -87,6 +87,20 @@ fn answers(Recording { name, mut evidence }: Recording) -> Option<[Answer; 2]> {
 }
 
 #[test]
+fn a_redrive_that_overwrites_a_newer_value_is_a_reordering_without_event_ids_too() {
+    let Evidence { plan, run, mut histories, root_hash } =
+        Recording::named("kafka-last-wins").evidence;
+    for history in histories.values_mut().flatten() {
+        *history = without_ids(history);
+    }
+    let source = HistorySource::Memory(&histories);
+    let report = judge(RunEvidence { plan: &plan, run: &run, source }, &root_hash);
+    let mut findings = report.cells.iter().flat_map(|cell| &cell.findings);
+    let risk = findings.find(|one| one.check == "risk.reordering").expect("an observed risk");
+    assert_eq!(Vec::from_iter(&risk.events), ["e-0002", "e-0007"]);
+}
+
+#[test]
 fn nine_of_ten_failing_recordings_have_the_right_cause() {
     let answers = map_recordings(|recording| Vec::from_iter(answers(recording)));
     let mut summary = String::new();
