@@ -16,7 +16,7 @@ use crate::names::Outcome;
 use crate::names::setting_names::SettingNames;
 use crate::verdict::command::shell_quote;
 use crate::verdict::diagnosis::{
-    Diagnosis, Symptom, changed_tables, dead_letter_table, group, ignore_selectors,
+    CauseKind, Diagnosis, Symptom, changed_tables, dead_letter_table, group, ignore_selectors,
     needed_conditions,
 };
 
@@ -146,6 +146,11 @@ impl Diagnosed<'_> {
         let is_about_rows = self.diagnosis.symptom.is_about_rows();
         let diff =
             if is_about_rows { diff_lines(&changed_tables(&changes.tables)) } else { Vec::new() };
+        // The cell's reason describes the backlog as a pause.
+        if diff.is_empty() && self.diagnosis.cause_kind() == Some(CauseKind::StartsAtEnd) {
+            let sentence = "The events that were published before the restart are skipped.";
+            return (ResultKind::Reason, sentence.to_owned(), diff);
+        }
         if diff.is_empty() {
             return (ResultKind::Reason, cell.reason.clone(), diff);
         }

@@ -5,7 +5,7 @@ use super::case::Case;
 use super::cause::{CauseKind, LikelyCause};
 use super::queue::{abandoned_claim, dequeue, queued_work};
 use super::step::{Change, ChangeKind, Status, Step, count_effects};
-use super::trace::is_newer;
+use super::trace::{Trace, is_newer};
 use super::{share_groups, skips};
 use crate::checks::spec::withhold::WithheldResource;
 use crate::evidence::event::table::TableKind;
@@ -27,7 +27,9 @@ pub(super) fn cause(case: &Case<'_>) -> Option<LikelyCause> {
         return Some(cause);
     }
     let Some(attempt) = Attempt::last(case) else {
-        return starts_at_end(case).or_else(|| never_resumed(case));
+        let at_end = first_of_new_group(case.trace, case.event);
+        let cause = at_end.map(|first| case.cause(CauseKind::StartsAtEnd).related_to(first));
+        return cause.or_else(|| never_resumed(case));
     };
     if let Some(cause) = skips::dropped_with_bad_message(case, attempt.ack) {
         return Some(cause);
@@ -53,22 +55,32 @@ fn is_undone(case: &Case<'_>) -> bool {
     })
 }
 
-/// A new group got a later event of the partition, but not this one, before anything was ACKed.
-fn starts_at_end(case: &Case<'_>) -> Option<LikelyCause> {
-    let trace = case.trace;
+/// The delivery of a later event of the partition to a new group, which had not got this one and
+/// had acknowledged nothing.
+fn first_of_new_group<'a>(trace: &'a Trace<'_>, event: &str) -> Option<&'a Step> {
     if !trace.absent.contains(&WithheldResource::Subscription) {
         return None;
     }
     let acks = trace.all_steps().filter(|step| step.is(Acknowledge));
     let first_ack_us = acks.map(|step| step.first_us).min()?;
-    let deliveries = case.deliveries();
-    let later = trace.all_steps().find(|step| {
+    let has_received = |process: &Process| {
+        trace.steps(event).iter().any(|step| step.is(Deliver) && step.process == *process)
+    };
+    trace.all_steps().find(|step| {
         step.is(Deliver)
             && step.first_us < first_ack_us
-            && trace.is_behind(&step.event, case.event)
-            && deliveries.iter().all(|delivery| delivery.process != step.process)
-    })?;
-    Some(case.cause(CauseKind::StartsAtEnd).related_to(later))
+            && trace.is_behind(&step.event, event)
+            && !has_received(&step.process)
+    })
+}
+
+/// A new group that starts at the end leaves a backlog in each partition that gets no later event.
+/// Its consumer has not stalled: it has skipped those events.
+pub(super) fn skipped_backlog(trace: &Trace<'_>) -> Option<LikelyCause> {
+    let unhandled = trace.events().filter(|event| !trace.steps(event).iter().any(Step::has_effect));
+    let mut skips = unhandled.filter_map(|event| Some((event, first_of_new_group(trace, event)?)));
+    let (event, first) = skips.find(|(_, first)| trace.exit(&first.process).is_none())?;
+    Some(LikelyCause::new(CauseKind::StartsAtEnd, trace, event).related_to(first))
 }
 
 /// The process ended between two commits, and its successor began behind the event.
@@ -240,7 +252,7 @@ impl<'a> Attempt<'a> {
         let mut later_steps = case.trace.steps(&newest.event).iter();
         let finish = later_steps.find(|step| is_finish(step) && period.contains(&step.first_us))?;
         // A timer or a batch acknowledges everything, so nothing was withheld after the error.
-        let withholds_ack = !self.usually_acks_first() && !self.ack_covers_earlier();
+        let withholds_ack = !self.usually_acks_first() && !self.is_collective_ack(&newest.event);
         let is_passed_over = match kind {
             CauseKind::AckBeforeWork => !self.usually_acks_first(),
             CauseKind::AckAfterError => withholds_ack,
@@ -262,13 +274,14 @@ impl<'a> Attempt<'a> {
                 || failures.any(|one| one.operation != Publish))
     }
 
-    /// Whether the ACK is also the first for an earlier event of the partition.
-    fn ack_covers_earlier(&self) -> bool {
-        let Case { trace, event, .. } = self.case;
+    /// Whether an event of the partition has also waited for this ACK, although it had no error.
+    fn is_collective_ack(&self, newest: &str) -> bool {
+        let trace = self.case.trace;
         trace.all_steps().any(|step| {
             step.is(Acknowledge)
                 && step.first_us == self.ack.first_us
-                && trace.is_behind(event, &step.event)
+                && trace.is_behind(newest, &step.event)
+                && step.event != self.case.event
                 && !trace.steps(&step.event).iter().any(Step::is_failure)
         })
     }
@@ -343,7 +356,10 @@ impl<'a> Attempt<'a> {
     fn ignored_failure(&self) -> Option<CauseKind> {
         let case = self.case;
         let ack_us = self.ack.first_us;
-        let failure = self.work.iter().rfind(|step| step.is_failure() && step.first_us < ack_us);
+        // A publish whose response is lost has still delivered its message.
+        let is_error =
+            |step: &Step| step.is_failure() || step.is_unconfirmed() && step.operation != Publish;
+        let failure = self.work.iter().rfind(|step| is_error(step) && step.first_us < ack_us);
         let is_topic_absent = case.trace.absent.iter().any(|resource| {
             *resource != WithheldResource::Subscription && case.has_target(TableKind::Dlq)
         });

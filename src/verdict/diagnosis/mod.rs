@@ -185,6 +185,9 @@ pub(crate) fn diagnose(
         diagnosis.symptom = Symptom::Other;
     }
     if diagnosis.symptom == Symptom::Stuck {
+        if let Some(cause) = loss::skipped_backlog(&trace).filter(|_| !unit.is_pipeline()) {
+            return Diagnosis { symptom: Symptom::Lost, cause: Some(cause), ..diagnosis };
+        }
         diagnosis.blame = Blame::for_stall(&history).filter(|_| unit.is_pipeline());
         let own_trace = diagnosis.service().map(|service| trace.restricted_to(&[service]));
         let trace = own_trace.unwrap_or(trace);

@@ -12,6 +12,7 @@ use crate::evidence::event::{Event, Process};
 use crate::names::interaction::Operation;
 
 const ERROR_WORDS: [&str; 6] = ["error", "exception", "fail", "fatal", "panic", "refused"];
+const QUIET_LEVELS: [&str; 2] = ["debug", "info"];
 const MAX_LINE_CHARS: usize = 300;
 /// A fault explains a second attempt, but not a third.
 const LOOP_ATTEMPTS: u64 = 3;
@@ -196,12 +197,15 @@ fn first_stuck_event<'a>(trace: &'a Trace<'_>, findings: &[Finding]) -> Option<&
     })
 }
 
-/// Leaves out indented lines, which are the frames of a stack trace.
+/// Leaves out indented lines, which are the frames of a stack trace, and whatever follows a quiet
+/// log level, such as the name of the topic `payment.failed`.
 fn error_line(output: &str) -> Option<&str> {
     output.lines().rfind(|line| {
         let lower_case = line.to_lowercase();
+        let words = lower_case.split(|one: char| !one.is_alphanumeric() && one != '_');
+        let mut loud_words = words.take_while(|word| !QUIET_LEVELS.contains(word));
         !line.starts_with(char::is_whitespace)
-            && ERROR_WORDS.iter().any(|word| lower_case.contains(word))
+            && loud_words.any(|word| ERROR_WORDS.iter().any(|error| word.contains(error)))
     })
 }
 

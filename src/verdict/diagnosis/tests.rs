@@ -396,6 +396,7 @@ fn a_stall_names_its_first_event_and_the_last_error() {
     }
     let mut stall = Stall::default();
     stall.read_log("ERROR old\nSQLException: closed\n\tat ErrorHandler.run\npolling\n");
+    stall.read_log(r#"{"level":"INFO","message":"joined","topics":["payment.failed"]}"#);
     assert_eq!(stall.last_error.as_deref(), Some("SQLException: closed"));
 }
 

@@ -54,6 +54,35 @@ fn deliveries_acks_and_commits_show_the_cause_of_a_loss() {
 }
 
 #[test]
+fn a_backlog_is_skipped_if_a_new_group_has_started_behind_it() {
+    for (items, is_skipped) in [
+        ("a new-group, a deliver 24, a killed, b deliver 3, b commit 0 payments, b ack 123", true),
+        ("a new-group, a deliver 24, a killed, b deliver 123, b commit 0 payments, b ack 1", false),
+        ("a new-group, a deliver 24, a killed", false),
+        ("a deliver 24, a killed, b deliver 3, b commit 0 payments, b ack 123", false),
+    ] {
+        let kind = with_trace(items, loss::skipped_backlog).map(|cause| cause.kind);
+        assert_eq!(kind, is_skipped.then_some(StartsAtEnd), "{items}");
+    }
+}
+
+#[test]
+fn a_timer_that_acknowledges_after_an_error_or_a_lost_response_is_not_early() {
+    let first_part = "a write 2, a commit 2 orders";
+    let usual = format!("a alone 2, {first_part}, {COMMIT}, a ack 2");
+    for fault in ["error-write", "lose_response-write"] {
+        let items = format!("{first_part}, a {fault} 0, a ack 2");
+        assert_causes(payments(0), &usual, &[(&items, Some(AckAfterError))]);
+    }
+    // The failed event is the first that the ACK covers.
+    let items = "a deliver 123, a error-write 1, a commit 23 payments, a ack 123";
+    let cause = with_trace(items, |trace| {
+        loss::cause(&Case::new(trace, "e-0001", trace.steps(EVENT), &[]))
+    });
+    assert_eq!(cause.map(|cause| cause.kind), Some(AckAfterError));
+}
+
+#[test]
 fn a_first_commit_also_splits_an_event_that_is_never_redelivered() {
     let cases = [
         ("a commit 0 inbox, a killed, b deliver 3, b ack 23", Some(SplitCommit)),
