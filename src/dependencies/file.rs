@@ -47,8 +47,6 @@ pub(super) fn read(path: &Path, format: Format) -> Result<Reading, DependencyErr
 
 pub(super) fn parse(path: &Path, format: Format) -> Result<Content, DependencyError> {
     let text = user_file::read_text(path, FileKind::DEPENDENCIES)?;
-    // pip and Java also end a line at a lone CR, which `str::lines` does not.
-    let text = text.replace("\r\n", "\n").replace('\r', "\n");
     format.parse(&text).map_err(|problem| DependencyError::Malformed { file: path.into(), problem })
 }
 

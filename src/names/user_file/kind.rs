@@ -10,6 +10,9 @@ pub(crate) struct FileKind {
     pub(super) fix: &'static str,
     /// False if another process, or a later command such as `rerun`, opens the same path.
     pub(super) can_be_pipe: bool,
+    /// Whether CRLF and a lone CR are read as LF. pip and Java end a line at each of them, whereas
+    /// `str::lines` does not.
+    pub(super) unifies_line_breaks: bool,
 }
 
 const KIB: u64 = 1 << 10;
@@ -46,16 +49,22 @@ impl FileKind {
         Self::file("a conformance document", 16 * MIB, CHECK_PATH).or_pipe();
     pub(crate) const COMPOSE: Self = Self::file("a Compose file", 16 * MIB, CHECK_PATH);
     /// A uv.lock lists every wheel, which takes several KiB for each package.
-    pub(crate) const DEPENDENCIES: Self = Self::file("a dependency file", 256 * MIB, CHECK_PATH);
+    pub(crate) const DEPENDENCIES: Self =
+        Self::file("a dependency file", 256 * MIB, CHECK_PATH).of_lines();
     /// Any other file of a project. It is only searched, so a caller skips one that it cannot read.
-    pub(crate) const PROJECT_FILE: Self = Self::file("a project's other files", MIB, CHECK_PATH);
+    pub(crate) const PROJECT_FILE: Self =
+        Self::file("a project's other files", MIB, CHECK_PATH).of_lines();
 
     const fn file(name: &'static str, max_bytes: u64, fix: &'static str) -> Self {
-        Self { name, max_bytes, fix, can_be_pipe: false }
+        Self { name, max_bytes, fix, can_be_pipe: false, unifies_line_breaks: false }
     }
 
     const fn or_pipe(self) -> Self {
         Self { can_be_pipe: true, ..self }
+    }
+
+    const fn of_lines(self) -> Self {
+        Self { unifies_line_breaks: true, ..self }
     }
 
     pub(super) fn describe_limit(self) -> String {

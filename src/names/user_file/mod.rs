@@ -55,7 +55,9 @@ impl ReadProblem {
 
 pub(crate) fn read_text(path: &Path, kind: FileKind) -> Result<String, ReadError> {
     let bytes = read_bytes(path, kind)?;
-    decode(&bytes).map_err(|error| ReadError { path: path.to_owned(), problem: error.into() })
+    let text = decode(&bytes)
+        .map_err(|error| ReadError { path: path.to_owned(), problem: error.into() })?;
+    Ok(if kind.unifies_line_breaks { text.replace("\r\n", "\n").replace('\r', "\n") } else { text })
 }
 
 /// For a file that can be binary or compressed. [`decode`] then gives its text.

@@ -28,12 +28,13 @@ fn draft_of(files: Files, save: fn(&str) -> String) -> Draft {
     Drafter::new(&Project::default(), root.path()).draft(&[], None)
 }
 
-/// The keys and the text of the draft, which must be the same for files saved on Windows.
+/// The keys and the text of the draft, which must be the same with every kind of line break.
 #[track_caller]
 fn drafted(files: Files) -> (Value, String) {
     let text = draft_of(files, str::to_owned).text;
     let on_windows = |content: &str| format!("\u{feff}{}", content.replace('\n', "\r\n"));
     assert_eq!(draft_of(files, on_windows).text, text);
+    assert_eq!(draft_of(files, |content| content.replace('\n', "\r")).text, text);
     (parse_document(&text).unwrap(), text)
 }
 
