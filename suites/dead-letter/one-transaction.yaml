@@ -31,6 +31,7 @@ scenarios:
         dead_letter: {mode: transaction, max_deliveries: 3, on_failure: retry}
         options:
           kafka: {group.instance.id: consumer}
+        client_options: *no-static-members
     phases: &phases
       - {name: flow, start: [consumer, producer], until: drained}
     faults:
