@@ -18,41 +18,28 @@ const SECTIONS: [(&str, &[&str]); 10] = [
     ("The pulsar crate", &["pulsar-rs"]),
 ];
 
-/// The paragraphs of one defect.
+/// The paragraphs of one defect. They leave out most of what `audit` prints.
 fn entry(defect: &Defect) -> [String; 3] {
-    let mut sentences = vec![defect.title.as_str()];
+    let mut sentences = Vec::from_iter(defect.hazard.then_some("**Hazard.**"));
+    sentences.push(defect.title.as_str());
     sentences.extend(defect.inferred.then_some("The cause is inferred."));
     sentences.extend(defect.notes.as_deref());
 
-    let kind = if defect.hazard { "Hazard" } else { "Harm" };
-    let harms = Vec::from_iter(defect.harms().map(|harm| harm.to_string())).join(", ");
-    let needs = Vec::from_iter(defect.needs.iter().map(|feature| feature.phrase())).join("; ");
-    let mut items = vec![format!("- **{kind}: {harms}.** Needs: {needs}.")];
-    items.extend(versions_item(&defect.product, &defect.versions));
+    let mut items = Vec::from_iter(versions_item(&defect.product, &defect.versions));
     for (wrapper, versions) in &defect.wrappers {
         items.extend(versions_item(wrapper, versions));
     }
-    let workaround = defect.workaround.as_deref().unwrap_or("None known.");
-    items.push(format!("- Workaround: {workaround}"));
     items.push(format!("- {}", links(&defect.source, &defect.reproduction)));
     [format!("### {}", defect.id), sentences.join(" "), items.join("\n")]
 }
 
-/// `None` if nothing is known about the product's versions.
+/// `None` if no version of the product was run or has a fix.
 fn versions_item(product: &str, versions: &Versions) -> Option<String> {
-    let list = |label: &str, listed: &[String]| {
-        (!listed.is_empty()).then(|| format!("{label} {}", listed.join(", ")))
-    };
     let mut facts = Vec::new();
-    facts.extend(list("seen in", &versions.seen_in));
-    facts.extend(list("not seen in", &versions.not_seen_in));
-
-    let mut sourced = Vec::new();
-    sourced.extend(versions.introduced_in.iter().map(|first| format!("not before {first}")));
-    sourced.extend(versions.affected.iter().map(|range| format!("affects `{range}`")));
-    sourced.extend(list("fixed in", &versions.fixed_in));
-    if let Some(source) = &versions.according_to {
-        facts.push(format!("{} (from {source})", sourced.join(" and ")));
+    for (label, listed) in [("seen in", &versions.seen_in), ("fixed in", &versions.fixed_in)] {
+        if !listed.is_empty() {
+            facts.push(format!("{label} {}", listed.join(", ")));
+        }
     }
     (!facts.is_empty()).then(|| format!("- `{product}`: {}.", facts.join("; ")))
 }
