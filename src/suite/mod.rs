@@ -99,6 +99,6 @@ fn hash_texts<'a>(files: impl Iterator<Item = [&'a String; 2]>) -> String {
 }
 
 /// A scenario's full id: `property/scenario`.
-pub fn scenario_id(suite: &SuiteFile, scenario: &Scenario) -> String {
+pub(crate) fn scenario_id(suite: &SuiteFile, scenario: &Scenario) -> String {
     format!("{}/{}", suite.property.value, scenario.id.value)
 }

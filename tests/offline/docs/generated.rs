@@ -3,8 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use ackproof::internals::{CLAUSE_DESCRIPTIONS, command_definition, scenario_id};
-use ackproof::load;
+use ackproof::internals::{CLAUSE_DESCRIPTIONS, command_definition};
 
 use super::reference::{suite_reference, table};
 use super::run_ackproof;
@@ -42,30 +41,18 @@ fn help(command: &clap::Command, names: &[&str]) -> String {
     text
 }
 
-/// Each clause of the delivery contract, with the shipped scenarios that test it.
+/// Each clause of the delivery contract, with its sources.
 fn contract_table() -> String {
-    let loaded = load(&["suites"]);
     let sources = include_str!("../../../src/suite/reference/clause-sources.tsv").lines();
     let sources = Vec::from_iter(sources.map(|row| Vec::from_iter(row.split('\t'))));
     let rows = CLAUSE_DESCRIPTIONS.iter().map(|&(clause, meaning)| {
-        let ids: Vec<String> = loaded
-            .scenarios()
-            .filter(|(_, _, scenario)| scenario.clauses.iter().any(|cited| cited.value == clause))
-            .map(|(suite, _, scenario)| format!("`{}`", scenario_id(&suite.file, scenario)))
-            .collect();
         let own_rows = Vec::from_iter(sources.iter().filter(|row| row[0] == clause));
         let links =
             own_rows.iter().filter_map(|row| Some(format!("[{}]({})", row.get(2)?, row[3])));
         let links = Vec::from_iter(links).join(", ");
-        [
-            format!("`{clause}`"),
-            meaning.to_owned(),
-            own_rows[0][1].to_owned(),
-            links,
-            ids.join(", "),
-        ]
+        [format!("`{clause}`"), meaning.to_owned(), own_rows[0][1].to_owned(), links]
     });
-    table(["Clause", "Statement", "Binds", "Source", "Scenarios"], rows)
+    table(["Clause", "Statement", "Binds", "Source"], rows)
 }
 
 #[test]
