@@ -47,7 +47,8 @@ scenarios:
         defect: wrong_setting
         change:
           faults:
-            long-handling: {until: {percent_of_ack_timeout: 110}}
+            # The check is inconclusive if the runner pauses for longer than the excess.
+            long-handling: {until: {percent_of_ack_timeout: 140}}
         caught_by: within_limit
 
   - id: past-limit

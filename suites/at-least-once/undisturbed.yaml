@@ -77,6 +77,8 @@ scenarios:
       - id: letter-confirmed-and-dropped
         defect: wrong_server
         change:
+          # No nack, because a second redelivery would replace the dropped dead letter.
+          workers: {consumer: {max_deliveries: 1}}
           lies:
             - id: letter
               worker: consumer

@@ -66,7 +66,7 @@ scenarios:
             between-the-commits:
               at: ack_visible
               event:
-                ordinal: ${events}
+                arrival: ${events}
         caught_by: sums
         strikes: all
       # Processing one event at a time is correct but needs too many statements.

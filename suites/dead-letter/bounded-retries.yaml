@@ -48,7 +48,7 @@ scenarios:
         defect: wrong_setting
         change:
           workers: {consumer: {options: {kafka: {attempt_backoff_ms: 0}}}}
-          # A metric check does not fail on a specific event.
-          checks: [{numbers: {retry_ms: {at_most: 699}}}]
+          # A metric check does not fail on a specific event, so expect its opposite.
+          checks: [{numbers: {retry_ms: {at_most: 6299}}}]
         caught_by: gaps
         strikes: poison

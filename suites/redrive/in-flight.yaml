@@ -38,8 +38,11 @@ scenarios:
       - {name: fail, start: [consumer, producer], until: dead_lettered, stop: [consumer]}
       - {name: send-back, start: [redriver], until: {acknowledged: dead_letter}}
     checks:
+      - deliveries: {of: poison, count: {exactly: 3}}
+      - deliveries: {of: healthy, count: {exactly: 1}}
       - numbers:
-          deliveries: {exactly: 22}
+          # Unlike the checks above, the metric includes a second redelivery for one nack.
+          deliveries: {at_least: 22}
           effects: {exactly: 7}
           dead_letters_unresolved: {exactly: 0}
           unresolved: {exactly: 5}

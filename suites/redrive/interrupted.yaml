@@ -56,7 +56,7 @@ scenarios:
           when: {worker: redriver, point: redriven, event: {arrival: 4}}
           then: restart
     checks:
-      # The last two are 250 ms apart, minus the time taken to record the first.
+      # The redriver waits 250 ms between the last two.
       - redrive_known: {of: poison, growth: {pilot: 10, at_most_per_s: 5}}
       - dead_letters: {of: poison, copies: {exactly: 1}, fidelity: payload_and_properties}
       - deliveries: {of: poison, count: {at_least: 2}}
@@ -74,9 +74,10 @@ scenarios:
           faults:
             sigkill: {at: ack_visible}
         caught_by: conserved
-      # Expects one message per second, but the actual rate is four.
+      # Expects one message per second from the restart on, but the actual rate is at least four.
+      # Eight messages leave a margin of six seconds, which a slow machine does not use up.
       - id: slower-than-it-is
         defect: wrong_expectation
-        change: {checks: [{redrive_known: {of: poison, growth: {pilot: 10, at_most_per_s: 1}}}]}
+        change: {checks: [{redrive_known: {of: poison, growth: {pilot: 4, at_most_per_s: 1}}}]}
         caught_by: redrive_known
         strikes: poison

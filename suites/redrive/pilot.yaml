@@ -22,7 +22,9 @@ scenarios:
       poison: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]
       marked: [11, 12]
     workers:
-      producer: {role: producer}
+      producer: {role: producer, publishes: unmarked}
+      # Published separately, because some clients reorder publishes.
+      last: {role: producer, publishes: marked}
       consumer: &broken
         <<: *inbox-consumer
         handler: [{of: poison, does: fail}]
@@ -35,7 +37,8 @@ scenarios:
         redrive: {pilot: 10, rate_per_s: 200}
         options: {pulsar: {pilot_deadline_ms: 500}, kafka: {pilot_deadline_ms: 500}}
     phases:
-      - {name: fail, start: [consumer, producer], until: dead_lettered, stop: [consumer]}
+      - {name: publish, start: [consumer, producer], until: {exited: producer}}
+      - {name: fail, start: [last], until: dead_lettered, stop: [consumer]}
       - {name: pilot, start: [still-broken, redriver], until: drained, stop: [redriver]}
     faults:
       # Gives the redriver two seconds to evaluate its canary batch and possibly send the rest.

@@ -17,7 +17,9 @@ scenarios:
         billing: {subscription: shared}
     workload: {events: 16, keys: 4, payload_bytes: 128, marked: [7, 8, 9, 10, 11, 12, 13, 14, 15, 16]}
     workers:
-      producer: {role: producer}
+      producer: {role: producer, publishes: unmarked}
+      # Published separately, because some clients reorder publishes.
+      later: {role: producer, publishes: marked}
       consumer: &consumer
         role: consumer
         pattern: inbox
@@ -28,6 +30,7 @@ scenarios:
       successor: *consumer
     phases:
       - {name: publish, start: [producer], until: {exited: producer}}
+      - {name: publish-later, start: [later], until: {exited: later}}
       - {name: stop, start: [consumer], until: {triggered: in-hand}, stop: [consumer]}
       - {name: rest, start: [successor], until: drained}
     faults:
@@ -53,6 +56,6 @@ scenarios:
         caught_by: deliveries
       - id: goes-on
         defect: wrong_setting
-        change: {faults: {in-hand: {event: {ordinal: 16}}}}
+        change: {faults: {in-hand: {event: {arrival: 16}}}}
         caught_by: effects
         strikes: marked

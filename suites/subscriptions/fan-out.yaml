@@ -102,7 +102,7 @@ scenarios:
       # groups.
       - id: stands-as-well
         defect: wrong_setting
-        change: {faults: {last-event: {at: received, event: {ordinal: 2}, until: {after_ms: 10000}}}}
+        change: {faults: {last-event: {at: received, event: {arrival: 2}, until: {after_ms: 10000}}}}
         caught_by: progress
         strikes: unmarked
 
