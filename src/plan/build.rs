@@ -346,7 +346,9 @@ fn missing_client_capability(candidate: &Candidate<'_>) -> Option<MissingCapabil
     let broker = candidate.cell.broker;
     let mut missing = Vec::new();
     for name in required_capabilities(candidate.scenario, broker) {
-        if capability_applies_to(name, broker) && !OPTIONAL_CAPABILITIES.contains(&name) {
+        let is_for_producer = OPTIONAL_CAPABILITIES.contains(&name)
+            && !optional_capabilities::CONSUMER_CAPABILITIES.contains(&name);
+        if capability_applies_to(name, broker) && !is_for_producer {
             let versions = candidate.client.versions();
             missing.extend(versions.filter_map(|client| gap::missing_in(client, name)));
         }

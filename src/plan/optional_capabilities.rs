@@ -11,8 +11,13 @@ use crate::suite::definition::vocabulary::{OPTIONAL_CAPABILITIES, capability_app
 
 /// The optional capabilities that are looked up in the consumer's client. All others are looked up
 /// in the producer's client, if the unit has a separate one.
-const CONSUMER_CAPABILITIES: [&str; 4] =
-    ["batched_handling", "handler_threads", script::CAPABILITY, script::TOPICS_CAPABILITY];
+pub(super) const CONSUMER_CAPABILITIES: [&str; 5] = [
+    "batched_handling",
+    "broker_dead_letters",
+    "handler_threads",
+    script::CAPABILITY,
+    script::TOPICS_CAPABILITY,
+];
 
 pub(super) fn missing_capability(
     scenario: &Scenario,

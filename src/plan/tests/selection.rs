@@ -266,3 +266,17 @@ fn a_pin_that_no_cell_uses_is_reported() {
     let request = Request { filters: vec!["broker(kafka)".to_owned()], ..request };
     assert_eq!(unused_pin_overrides(&plan(&request), &request), ["pulsar=4.0.7"]);
 }
+
+#[test]
+fn a_redrive_of_the_brokers_dead_letters_needs_a_worker_that_restores_them() {
+    let manifest = Path::new("fixtures/workers/python/worker.yaml");
+    let plan = plan(&Request {
+        profile: None,
+        filters: vec!["id(share-groups/redrive-from-source*)".to_owned()],
+        sets: vec!["current".to_owned()],
+        manifests: vec![crate::suite::definition::manifest::load(manifest).unwrap()],
+        ..request()
+    });
+    let missing = plan.cells[0].unsupported.as_ref().unwrap();
+    assert_eq!(missing.capability, "worker support for broker_dead_letters");
+}
