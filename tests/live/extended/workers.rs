@@ -4,6 +4,7 @@ use std::path::Path;
 
 use super::conformance::validate_worker;
 use crate::binary::run;
+use crate::clients::has_go;
 
 /// A behaviour that a client lacks is reported as unsupported, and is not run.
 #[test]
@@ -44,24 +45,27 @@ fn the_reference_workers_follow_the_protocol() {
     }
 }
 
-fn assert_passing_cells(suite: &str, expected: usize) {
-    let output = run(&["run", suite, "suites/pins.yaml", "--workers", "fixtures/workers"]);
+/// `expected` does not count the cell of the Go worker, which is optional.
+fn assert_passing_cells(suite: &str, filter: &str, expected: usize) {
+    let workers = "fixtures/workers";
+    let output = run(&["run", suite, "suites/pins.yaml", "--workers", workers, "--filter", filter]);
     let cells = output.expect_exit_code(0).cells();
     let passed = cells.iter().filter(|cell| cell["outcome"] == "pass").count();
-    assert_eq!(passed, expected, "{}", output.stdout);
+    assert_eq!(passed, expected + usize::from(has_go()), "{}", output.stdout);
 }
 
 #[test]
 #[ignore = "needs a container engine"]
 fn workers_finish_a_transaction_commit_that_outlasts_their_timeout() {
-    assert_passing_cells("fixtures/suites/slow-commit.yaml", 3);
+    // After a failed commit, kafkajs accepts no further transaction call.
+    assert_passing_cells("fixtures/suites/slow-commit.yaml", "not client(kafkajs)", 3);
 }
 
 #[test]
 #[ignore = "needs a container engine"]
 fn workers_read_the_record_of_an_aborted_transaction_again() {
-    // Three workers have transactions, and one of them also handles batches.
-    assert_passing_cells("fixtures/suites/refused-offsets.yaml", 4);
+    // Every worker has transactions, and one of them also handles batches.
+    assert_passing_cells("fixtures/suites/refused-offsets.yaml", "all()", 5);
 }
 
 /// A stalled broker can make any transaction time out, which says nothing about the client.
