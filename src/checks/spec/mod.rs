@@ -304,7 +304,8 @@ pub struct FailpointTrigger {
 pub enum EventRef {
     /// The n-th event of the workload (1-based).
     Ordinal(#[schemars(range(min = 1))] u32),
-    /// The n-th event to reach the failpoint (1-based).
+    /// The n-th event to reach the failpoint (1-based). At `ack_visible`, an event that an earlier
+    /// phase left in the DLQ twice passes the fault on to the next, because a copy hides its loss.
     Arrival(#[schemars(range(min = 1))] u32),
 }
 

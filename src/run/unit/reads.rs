@@ -1,5 +1,7 @@
 //! Records the state of the database and the broker, after each phase and at the end of a unit.
 
+use std::collections::BTreeSet;
+
 use super::context::{UnitContext, abort_with};
 use super::workload;
 use crate::checks::ExtraEvidence;
@@ -10,7 +12,7 @@ use crate::host::env::EnvError;
 use crate::names::TopicRole;
 use crate::run::service::pipeline::subscriptions;
 use crate::run::service::queries;
-use crate::servers::brokers::{Broker, BrokerError, UnitNames};
+use crate::servers::brokers::BrokerError;
 use crate::servers::effects::postgres::handler_tables::InboxFilter;
 use crate::servers::pool::ClassifiedError;
 use crate::servers::pool::node::Node;
@@ -156,25 +158,32 @@ pub(crate) async fn read_topic(
     kind: ReadKind,
 ) -> Result<(), EnvError> {
     read_summary(context, topic, kind).await?;
-    record_log(&context.recorder, context.broker.as_ref(), &context.names, topic, kind).await
+    record_log(context, topic, kind).await
 }
 
 /// Records a topic's messages, and then their number.
 async fn record_log(
-    recorder: &Recorder,
-    broker: &dyn Broker,
-    names: &UnitNames,
+    context: &UnitContext,
     topic: TopicRole,
     kind: ReadKind,
 ) -> Result<(), EnvError> {
+    let recorder = &context.recorder;
     let mut entries = 0;
+    let mut dead_lettered = BTreeSet::new();
     let mut sink = |chunk: Vec<LogEntry>| {
         entries += chunk.len() as u64;
         for entry in chunk {
+            let is_dead_letter = topic == TopicRole::DeadLetter && !entry.aborted;
+            if is_dead_letter
+                && let Some(event) = &entry.event
+                && !dead_lettered.insert(event.clone())
+            {
+                context.progress().note_duplicate_dead_letter(event);
+            }
             recorder.record(Event::LogEntry(LogEntry { why: kind, ..entry }));
         }
     };
-    broker.stream_log(names, topic, &mut sink).await.map_err(read_error)?;
+    context.broker.stream_log(&context.names, topic, &mut sink).await.map_err(read_error)?;
     recorder.record(Event::LogRead { topic, why: kind, entries });
     Ok(())
 }

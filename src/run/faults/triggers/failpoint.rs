@@ -5,10 +5,11 @@ use std::sync::Arc;
 use super::{check_injection, finish};
 use crate::checks::spec::{EventRef, FailpointTrigger, FaultSpec};
 use crate::evidence::event::FailpointHit;
+use crate::names::Failpoint;
 use crate::names::event_id::event_id;
 use crate::run::faults::target::Processes;
 use crate::run::unit::context::UnitContext;
-use crate::run::unit::progress::BarrierArrival;
+use crate::run::unit::progress::{BarrierArrival, UnitProgress};
 
 /// What happens to a paused handler.
 enum Decision {
@@ -85,13 +86,43 @@ fn trigger_fault(context: &UnitContext, paused: &FailpointHit) -> Option<FaultSp
         if !is_its_failpoint || context.progress().is_triggered(fault.id()) {
             continue;
         }
-        let is_due = match trigger.event {
-            EventRef::Ordinal(ordinal) => event_id(ordinal) == paused.event,
-            EventRef::Arrival(nth) => context.progress().count_arrival(fault.id()) >= nth,
-        };
+        let is_due = is_due(context.progress(), fault.id(), trigger, &paused.event);
         if is_due && triggered.is_none() && context.progress().mark_triggered(fault.id()) {
             triggered = Some(fault.clone());
         }
     }
     triggered
+}
+
+/// Counts an event's arrival at a fault's failpoint, and returns whether it triggers the fault.
+fn is_due(progress: &UnitProgress, fault: &str, trigger: &FailpointTrigger, event: &str) -> bool {
+    match trigger.event {
+        EventRef::Ordinal(ordinal) => event_id(ordinal) == event,
+        EventRef::Arrival(nth) => {
+            // A crash after the ACK is meant to lose the event, and another copy would replace it.
+            let would_hide_loss =
+                trigger.point == Failpoint::AckVisible && progress.has_duplicate_dead_letter(event);
+            progress.count_arrival(fault) >= nth && !would_hide_loss
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_crash_after_the_ack_waits_for_an_event_with_one_dead_letter() {
+        let first_due = |point| {
+            let progress = UnitProgress::default();
+            progress.note_duplicate_dead_letter("e-0007");
+            let worker = String::from("redriver");
+            let trigger =
+                FailpointTrigger { worker, point, event: EventRef::Arrival(4), times: None };
+            let dlq = ["e-0002", "e-0004", "e-0005", "e-0007", "e-0007", "e-0008"];
+            dlq.into_iter().find(|event| is_due(&progress, "sigkill", &trigger, event))
+        };
+        assert_eq!(first_due(Failpoint::AckVisible), Some("e-0008"));
+        assert_eq!(first_due(Failpoint::Redriven), Some("e-0007"));
+    }
 }

@@ -31,6 +31,8 @@ pub(super) struct EventTable {
     successful_acks: BTreeSet<(u32, u32)>,
     positions: PositionIndex,
     has_dlq_publish_failed: bool,
+    /// The events that a read of the DLQ found more than once.
+    duplicate_dead_letters: BTreeSet<String>,
     pub(super) current_phase: u32,
     /// Distinct events that were delivered.
     pub(super) received: u32,
@@ -230,6 +232,14 @@ impl UnitProgress {
     /// The number of confirmed events that a cursor acknowledges.
     pub(crate) fn count_acknowledged(&self, cursor: &Cursor) -> u64 {
         self.lock().events.positions.count_acknowledged(cursor)
+    }
+
+    pub(crate) fn note_duplicate_dead_letter(&self, event: &str) {
+        self.lock().events.duplicate_dead_letters.insert(event.to_owned());
+    }
+
+    pub(crate) fn has_duplicate_dead_letter(&self, event: &str) -> bool {
+        self.lock().events.duplicate_dead_letters.contains(event)
     }
 
     pub(crate) fn note_dlq_publish_failed(&self) {
