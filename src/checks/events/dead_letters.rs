@@ -1,13 +1,12 @@
 //! The `dead_letters` check: the DLQ must hold exactly the expected events, with the right number
 //! of copies and with their contents intact.
 
-use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::late_redeliveries::repeated_dead_letters;
+use super::late_redeliveries::ExtraCopies;
 use super::preserved_fields::Kept;
 use super::required_properties::{Carried, FieldCheck, PropertyVerifier};
 use crate::checks::finding::{Tally, format_count, format_ids};
@@ -60,26 +59,27 @@ impl Check for DeadLettersSpec {
         let dead_letters = dead_letters_by_event(history);
         let selected = history.event_ids(self.of);
         let redriven = redriven_events(history);
-        let repeated = LazyCell::new(|| repeated_dead_letters(history));
+        let extra = ExtraCopies::find(history, scope);
         let broker_trims = !keeps_acknowledged(history);
         let is_chaos = ChaosSpec::find(&scope.faults).is_some();
         let unsent = if is_chaos { unsent_events(history, scope) } else { BTreeSet::new() };
         for event in selected.difference(&unsent) {
-            let copies = dead_letters.get(event.as_str()).map_or(0, BTreeMap::len) as u64;
+            let positions =
+                || dead_letters.get(event.as_str()).into_iter().flat_map(BTreeMap::keys);
+            let total = positions().count() as u64;
+            let extra_count = positions().filter(|at| extra.has_message(event, at)).count() as u64;
+            let is_allowed = |copies| self.allows_copies(copies);
+            let copies = extra.judged_count(event, total, extra_count, is_allowed);
             let was_redriven = redriven.contains(event.as_str());
-            let is_excess_repeated = || {
-                let repeats = repeated.get(event.as_str()).copied().unwrap_or(0);
-                copies > repeats && self.allows_copies(copies - repeats)
-            };
             tally.count_item();
-            if copies == 0 && was_redriven && broker_trims {
+            if copies == Some(0) && was_redriven && broker_trims {
                 tally.mark_undecided(event, "redriven, so its dead letter may have been trimmed");
-            } else if !self.allows_copies(copies) && !is_excess_repeated() {
+            } else if let Some(copies) = copies.filter(|copies| !is_allowed(*copies)) {
                 tally.fail_with_reason(event, format_count(copies, "dead letter"));
-            } else if copies > 0 && !retained.contains(event.as_str()) && !was_redriven {
+            } else if total > 0 && !retained.contains(event.as_str()) && !was_redriven {
                 tally.fail_with_reason(event, "disappeared from the DLQ without being redriven");
-            } else if !self.allows_copies(copies) {
-                tally.mark_undecided(event, "a nack caused two redeliveries and two dead letters");
+            } else if copies.is_none() {
+                tally.mark_undecided(event, "a nack caused two dead letters, or an ACK was lost");
             }
         }
         let workload: BTreeMap<_, _> =
@@ -101,12 +101,13 @@ impl Check for DeadLettersSpec {
             }
             let Some(planned) = workload.get(event).copied() else { continue };
             for copy in copies.values() {
-                self.check_copy(history, verifier.as_ref(), planned, copy, &mut tally);
+                self.check_copy(history, verifier.as_ref(), planned, copy, &extra, &mut tally);
             }
         }
         let total_copies = dead_letters.values().map(|copies| copies.len() as u64).sum();
         let events = format_count(dead_letters.len() as u64, "event");
-        tally.finish(format!("{} for {events}", format_count(total_copies, "dead letter")))
+        let copies = format_count(total_copies, "dead letter");
+        tally.finish(format!("{copies} for {events}{}", extra.note()))
     }
 }
 
@@ -140,6 +141,7 @@ impl DeadLettersSpec {
         verifier: Option<&PropertyVerifier<'a>>,
         planned: &'a PlannedEvent,
         copy: &'a LogEntry,
+        extra: &ExtraCopies<'_>,
         tally: &mut Tally,
     ) {
         let event = planned.event.as_str();
@@ -147,6 +149,11 @@ impl DeadLettersSpec {
         let mut results = Vec::from_iter(alteration.map(FieldCheck::Failed));
         if let Some(verifier) = verifier {
             for (name, required) in &self.carries {
+                // A fixed text can be the number of attempts, and an extra copy follows one more.
+                if matches!(required, Carried::Text(_)) && extra.has_message(event, &copy.position)
+                {
+                    continue;
+                }
                 let mut result = verifier.verify(name, required, copy, planned);
                 match &mut result {
                     FieldCheck::Undecided(reason) => {

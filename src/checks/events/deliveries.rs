@@ -1,13 +1,12 @@
 //! The `deliveries` check: counts how often each event reached a handler, across restarts. Workers
 //! report these counts themselves, so it looks for support from the proxy, broker and database.
 
-use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::late_redeliveries::repeated_deliveries;
+use super::late_redeliveries::ExtraCopies;
 use crate::checks::finding::{Tally, source_label};
 use crate::checks::queries::{
     is_consumer, lock_waits, non_consumer_processes, source_positions, unsent_events,
@@ -43,7 +42,7 @@ impl Check for DeliveriesSpec {
         let broker_agrees = broker_total_matches(history, &reported_counts);
         let maybe_unsent = unsent_events(history, scope);
         let affected = history.affected_events();
-        let repeated = LazyCell::new(|| repeated_deliveries(history));
+        let extra = ExtraCopies::find(history, scope);
         let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
         let mut events_by_grade: BTreeMap<EvidenceSource, u64> = BTreeMap::new();
         for event in history.event_ids(self.of) {
@@ -58,21 +57,25 @@ impl Check for DeliveriesSpec {
             } else {
                 self.verified_count(history, scope, &event, reported)
             };
-            let count = reported.max(verified.count);
+            let total = reported.max(verified.count);
             tally.count_item();
-            *events_by_count.entry(count).or_default() += 1;
+            *events_by_count.entry(total).or_default() += 1;
+            let is_allowed = |count| self.count.allows(count);
+            let Some(count) =
+                extra.judged_count(&event, total, extra.deliveries_of(&event), is_allowed)
+            else {
+                tally.mark_undecided(&event, "a nack caused two redeliveries, or an ACK was lost");
+                tally.limit_grade(EvidenceSource::Claimed);
+                continue;
+            };
             // An ACK proves at least one delivery, but not the exact number.
             let is_underreported = matches!(self.count, Bound::Exactly(exact) if reported < exact);
             // A redelivery caused by a fault needs independent evidence. Retries inside a client
             // leave none, so events that no fault affected are exempt.
             let is_unproven_redelivery =
                 self.expects_redelivery() && affected.contains_key(&event) && verified.count < 2;
-            if !self.count.allows(count) {
-                if self.count.allows(count.saturating_sub(1)) && repeated.contains(event.as_str()) {
-                    tally.mark_undecided(&event, "a nack caused two redeliveries");
-                } else {
-                    tally.fail_with_reason(&event, format!("delivery count {count}"));
-                }
+            if !is_allowed(count) {
+                tally.fail_with_reason(&event, format!("delivery count {count}"));
                 tally.limit_grade(EvidenceSource::Claimed);
             } else if is_underreported || is_unproven_redelivery {
                 let reason = format!("{reported} self-reported, {} verified", verified.count);
@@ -87,7 +90,7 @@ impl Check for DeliveriesSpec {
                 *events_by_grade.entry(grade).or_default() += 1;
             }
         }
-        tally.finish(summary(&events_by_count, &events_by_grade))
+        tally.finish(summary(&events_by_count, &events_by_grade) + &extra.note())
     }
 }
 

@@ -3,23 +3,24 @@
 
 use ackproof::internals::{
     CallOutcome, Event, EvidenceSource, Failpoint, FaultStage, LogEntry, Operation, ProbeTiming,
-    ReadKind, Role, TopicRole,
+    ReadKind, Role, Scope, TopicRole,
 };
 
 use super::{CONSUMER, CaseGroup, DLQ, REDRIVER, RESTARTED, is_end_of_read};
 use crate::history_builder::*;
 
 pub fn groups() -> Vec<CaseGroup> {
-    vec![
+    let mut groups = vec![
         dead_letters(),
         no_dead_letters(),
-        repeated_dead_letters(),
-        repeated_deliveries(),
         unretained(),
         not_advanced(),
         redrive_known(),
         redrive_rate(),
-    ]
+    ];
+    groups.extend(repeated_dead_letters());
+    groups.extend(repeated_deliveries());
+    groups
 }
 
 /// Event 1 is healthy, and events 2 and 3 are poison.
@@ -106,60 +107,95 @@ fn dead_letters() -> CaseGroup {
         )
 }
 
-fn repeated_dead_letters() -> CaseGroup {
+/// A delivery of event 3 and the calls for it. A dead letter is published at `dlq_position`.
+fn handled(worker: &str, position: &str, calls: &[Operation], dlq_position: &str) -> Vec<Event> {
+    let published = format!("letters/{dlq_position}");
+    let results = calls.iter().map(|call| {
+        let published = (*call == Operation::DeadLetter).then_some(published.as_str());
+        call_result(worker, *call, 3, CallOutcome::Ok, published)
+    });
+    [vec![received_at(worker, 3, position)], results.collect()].concat()
+}
+
+fn with_ack_timeout() -> Scope {
+    Scope { ack_timeout_ms: Some(1000), ..default_scope() }
+}
+
+fn repeated_dead_letters() -> Vec<CaseGroup> {
     use Operation::{Ack, DeadLetter, Nack};
     let spec = r#"{"dead_letters": {"of": "poison", "copies": {"exactly": 1}, "fidelity": "id"}}"#;
-    let delivery = |worker: &str, position: &str, operations: &[Operation]| {
-        let to_call = |call: &Operation| call_result(worker, *call, 3, CallOutcome::Ok, None);
-        [vec![received_at(worker, 3, position)], operations.iter().map(to_call).collect()].concat()
-    };
-    let nacked = || workload().extend(delivery(CONSUMER, "7:2", &[Nack]));
-    let give_up = |worker, position| delivery(worker, position, &[DeadLetter, Ack]);
-    let finished = || nacked().extend(give_up(CONSUMER, "7:2"));
-    let again = |history: HistoryBuilder| history.extend(give_up(CONSUMER, "7:2"));
+    let nacked_at = |position| workload().extend(handled(CONSUMER, position, &[Nack], ""));
+    let give_up = |worker, position, copy| handled(worker, position, &[DeadLetter, Ack], copy);
+    let finished_at = |position| nacked_at(position).extend(give_up(CONSUMER, position, "8:1"));
+    let finished = || finished_at("7:2");
+    let again = |history: HistoryBuilder| history.extend(give_up(CONSUMER, "7:2", "8:2"));
     let with_copies = |copies: usize, history: HistoryBuilder| {
         let messages = [(2, "8:0"), (3, "8:1"), (3, "8:2"), (3, "8:3")];
         history.extend(final_read(DLQ, &messages[..=copies]))
     };
     let fault = triggered("drop", CONSUMER, Failpoint::BeforeAck, 3);
-    let unacknowledged = nacked().extend(delivery(CONSUMER, "7:2", &[DeadLetter]));
-    CaseGroup::check("dead_letters.repeated", spec, default_scope())
+    let unacknowledged = nacked_at("7:2").extend(handled(CONSUMER, "7:2", &[DeadLetter], "8:1"));
+    let never_nacked = workload().extend(give_up(CONSUMER, "7:2", "8:1"));
+    let third = again(finished()).extend(give_up(CONSUMER, "7:2", "8:3"));
+    let only_the_copy = again(finished()).extend(final_read(DLQ, &[(2, "8:0"), (3, "8:2")]));
+    let batched = finished_at("7:2:1").extend(give_up(CONSUMER, "7:2:1", "8:2"));
+    let other_process = finished().extend(give_up(RESTARTED, "7:2", "8:2"));
+    let other_message = finished().extend(give_up(CONSUMER, "7:9", "8:2"));
+    let without_timeout = CaseGroup::check("dead_letters.repeated", spec, default_scope())
         .holds("one-redelivery", with_copies(1, finished()))
-        .indeterminate("two-redeliveries", with_copies(2, again(finished())))
-        .violated("three-redeliveries", &[3], with_copies(3, again(again(finished()))))
+        .holds("two-redeliveries", with_copies(2, again(finished())))
+        .indeterminate("in-a-batch", with_copies(2, batched))
+        .violated("three-redeliveries", &[3], with_copies(3, third))
+        .violated("only-the-copy-was-stored", &[3], only_the_copy)
         .violated("copy-without-a-call", &[3], with_copies(2, finished()))
-        .violated("without-a-nack", &[3], with_copies(2, again(again(workload()))))
+        .violated("without-a-nack", &[3], with_copies(2, again(never_nacked)))
         .violated("without-an-ack", &[3], with_copies(2, again(unacknowledged)))
         .violated("after-a-fault", &[3], with_copies(2, again(finished().and(fault))))
-        .violated(
-            "other-process",
-            &[3],
-            with_copies(2, finished().extend(give_up(RESTARTED, "7:2"))),
-        )
-        .violated(
-            "other-message",
-            &[3],
-            with_copies(2, finished().extend(give_up(CONSUMER, "7:9"))),
-        )
+        .violated("other-process", &[3], with_copies(2, other_process))
+        .violated("other-message", &[3], with_copies(2, other_message));
+    let with_timeout = CaseGroup::check("dead_letters.timed", spec, with_ack_timeout())
+        .holds("one-redelivery", with_copies(1, finished()))
+        .indeterminate("two-redeliveries", with_copies(2, again(finished())))
+        .violated("copy-without-a-call", &[3], with_copies(2, finished()));
+    vec![without_timeout, with_timeout]
 }
 
-fn repeated_deliveries() -> CaseGroup {
-    use Operation::{Ack, Nack};
+fn repeated_deliveries() -> Vec<CaseGroup> {
+    use Operation::{Ack, DeadLetter, Nack, Redrive};
     let spec = r#"{"deliveries": {"of": "poison", "count": {"at_most": 2}}}"#;
     let answered = |position: &str, operations: &[Operation]| {
-        let deliveries = operations.iter().flat_map(|operation| {
-            let answer = call_result(CONSUMER, *operation, 3, CallOutcome::Ok, None);
-            [received_at(CONSUMER, 3, position), answer]
-        });
+        let deliveries =
+            operations.iter().flat_map(|call| handled(CONSUMER, position, &[*call], ""));
         workload().extend(Vec::from_iter(deliveries))
     };
-    CaseGroup::check("deliveries.repeated", spec, default_scope())
+    let fault = triggered("kill", CONSUMER, Failpoint::Received, 2);
+    let after_fault = [Nack, Ack, Ack].map(|call| handled(RESTARTED, "7:2", &[call], ""));
+    // The redriver republishes one of the two dead letters, and the consumer receives it.
+    let redriven = |dlq_position: &str| {
+        let Event::ClaimAt(mut hit) = received(REDRIVER, 3) else { unreachable!() };
+        hit.position = format!("letters/{dlq_position}").parse().ok();
+        answered("7:2", &[Nack])
+            .extend(handled(CONSUMER, "7:2", &[DeadLetter, Ack], "8:1"))
+            .extend(handled(CONSUMER, "7:2", &[DeadLetter, Ack], "8:2"))
+            .extend([started(REDRIVER, Role::Redriver), Event::ClaimAt(hit)])
+            .and(call_result(REDRIVER, Redrive, 3, CallOutcome::Ok, Some("orders/7:9")))
+            .extend(handled(CONSUMER, "7:9", &[Ack], ""))
+    };
+    let without_timeout = CaseGroup::check("deliveries.repeated", spec, default_scope())
         .holds("one-redelivery", answered("7:2", &[Nack, Ack]))
-        .indeterminate("two-redeliveries", answered("7:2", &[Nack, Ack, Ack]))
+        .holds("two-redeliveries", answered("7:2", &[Nack, Ack, Ack]))
+        .holds("nacked-after-a-fault", workload().and(fault).extend(after_fault.concat()))
+        .holds("the-copy-is-redriven", redriven("8:2"))
+        .violated("the-original-is-redriven", &[3], redriven("8:1"))
         .violated("three-redeliveries", &[3], answered("7:2", &[Nack, Ack, Ack, Ack]))
         .violated("two-nacks", &[3], answered("7:2", &[Nack, Nack, Ack]))
         .violated("without-a-nack", &[3], answered("7:2", &[Ack, Ack, Ack]))
-        .violated("in-a-batch", &[3], answered("7:2:1", &[Nack, Ack, Ack]))
+        .violated("in-a-batch", &[3], answered("7:2:1", &[Nack, Ack, Ack]));
+    let with_timeout = CaseGroup::check("deliveries.timed", spec, with_ack_timeout())
+        .holds("one-redelivery", answered("7:2", &[Nack, Ack]))
+        .indeterminate("two-redeliveries", answered("7:2", &[Nack, Ack, Ack]))
+        .violated("three-redeliveries", &[3], answered("7:2", &[Nack, Ack, Ack, Ack]));
+    vec![without_timeout, with_timeout]
 }
 
 fn no_dead_letters() -> CaseGroup {
