@@ -1,5 +1,5 @@
 //! Decides whether a negative control was caught: the check that it names must fail on the events
-//! that its defect affects, and no check may fail on other events.
+//! that its defect affects, and no check may fail on other events for another reason.
 
 use std::collections::BTreeSet;
 
@@ -88,19 +88,36 @@ fn confirm_caught(
     if !missed.is_empty() {
         return uncaught(format!("{check} did not fail on {}", format_ids(missed)));
     }
-    // Other checks may fail on the same events. A failure on any other event has another cause.
+    // Other checks may fail on the same events. A failure on another event needs explaining.
     for finding in judged.failed_findings() {
         if finding.events.is_empty() {
             let observed = describe_finding(finding);
             return uncaught(format!("a check failed without naming an event: {observed}"));
         }
-        if !finding.events.is_subset(affected) {
+        let mut others = finding.events.difference(affected).collect::<Vec<_>>();
+        others.retain(|event| !shows_same_defect(judged, affected, finding, event));
+        if !others.is_empty() {
             return uncaught(format!(
                 "{} also failed on {}, which the defect does not affect",
                 finding.check,
-                format_ids(finding.events.difference(affected))
+                format_ids(others)
             ));
         }
     }
     Ok(format!("{check} failed on {}", format_ids(affected)))
+}
+
+/// A worker that does not deduplicate processes every redelivered event twice, and a broker may
+/// redeliver any event, for example after a rebalance or a timeout on a slow machine.
+fn shows_same_defect(
+    judged: &JudgedUnit<'_>,
+    affected: &BTreeSet<String>,
+    finding: &Finding,
+    event: &str,
+) -> bool {
+    let duplicated = &judged.details.duplicated_by_redelivery;
+    matches!(finding.check.as_str(), "effects" | "conserved")
+        && affected.is_subset(duplicated)
+        && duplicated.contains(event)
+        && !judged.details.anomalies.lost.contains(event)
 }

@@ -7,6 +7,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::pending_publishes::PendingPublishes;
 use super::{Counts, Durations, EventAnomalies, SourcedCount};
+use crate::checks::events::deliveries::count_deliveries;
 use crate::checks::events::disposition::{Disposition, EventFate, cached_accounts};
 use crate::checks::events::numbers::{LongestDurations, Metrics};
 use crate::checks::events::outages::{ClientSuccess, OutageMetrics, client_successes};
@@ -24,6 +25,8 @@ use crate::names::{CallOutcome, EvidenceSource, Operation, TopicRole};
 #[derive(Default)]
 pub(super) struct EventCounters {
     pub anomalies: EventAnomalies,
+    /// The duplicated events that had a delivery for each of their effects.
+    pub duplicated_by_redelivery: BTreeSet<String>,
     pub metrics: Metrics,
     pub successes: Vec<ClientSuccess>,
     /// Publish calls that ended without a response from the broker.
@@ -76,6 +79,11 @@ impl EventCounters {
             if effects.made > 1 {
                 counters.duplicates += effects.made - 1;
                 counters.anomalies.duplicated.insert(event.clone());
+                let deliveries = history.cached(count_deliveries).get(event).copied().unwrap_or(0);
+                let other_groups = scope.destinations.len().saturating_sub(1) as u64;
+                if deliveries >= effects.made + other_groups {
+                    counters.duplicated_by_redelivery.insert(event.clone());
+                }
             }
         }
         let request_statuses = request_status_by_event(history);
@@ -100,6 +108,7 @@ impl EventCounters {
     pub(super) fn merge(&mut self, slice: Self) {
         self.anomalies.lost.extend(slice.anomalies.lost);
         self.anomalies.duplicated.extend(slice.anomalies.duplicated);
+        self.duplicated_by_redelivery.extend(slice.duplicated_by_redelivery);
         self.anomalies.reordered.extend(slice.anomalies.reordered);
         self.metrics.merge(slice.metrics);
         self.successes.extend(slice.successes);

@@ -68,6 +68,7 @@ pub(super) struct JudgedUnit<'a> {
 #[derive(Debug, Clone, Default)]
 pub(super) struct UnitDetails {
     pub anomalies: EventAnomalies,
+    pub duplicated_by_redelivery: BTreeSet<String>,
     pub counts: Counts,
     pub durations: Durations,
     pub timeline: Timeline,
@@ -181,6 +182,7 @@ impl<'a> JudgedUnit<'a> {
             timeline,
             durations: metrics::reported_durations(facts.counters.metrics.longest, facts.outages),
             anomalies,
+            duplicated_by_redelivery: facts.counters.duplicated_by_redelivery,
             counts,
             unpublished,
             is_redelivered: facts.is_redelivered,

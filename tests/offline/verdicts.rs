@@ -222,6 +222,12 @@ fn uncaught_control_makes_the_cell_inconclusive() {
 }
 
 #[test]
+fn control_without_deduplication_may_also_repeat_another_redelivered_event() {
+    let redeliver = |history| add_duplicate_effect(history).and(received("consumer/2", 1));
+    assert_passes(&judge_cell(|fixture| fixture.edit_history(CONTROL, redeliver)));
+}
+
+#[test]
 fn control_with_invalid_evidence_gives_its_cause_to_the_cell() {
     assert_inconclusive(
         Cause::Oom,
