@@ -63,7 +63,8 @@ async fn open(key: &ServerKey, path: &Path, setup: &BootSetup) -> io::Result<Ser
     let facts = [("storage", &file.storage), ("started with", &file.started_with)];
     let declared =
         facts.iter().filter_map(|(name, text)| Some(format!(", {name}: {}", text.as_ref()?)));
-    let declared: String = declared.collect();
+    let mut declared: String = declared.collect();
+    declared.extend(file.commands.as_ref().map(|commands| format!(", {}", commands.describe())));
     let origin = if file.is_assumed { "assumed" } else { "declared" };
     let settings = serde_json::to_string(&file.settings)?;
     let cluster = file.load(path.parent().unwrap_or(path)).map_err(Error::other)?;

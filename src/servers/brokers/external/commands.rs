@@ -1,5 +1,6 @@
 //! Stops, kills and starts an existing cluster with the commands of its cluster file.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io::{Error, Result};
 use std::path::Path;
@@ -13,10 +14,14 @@ use tokio::process::Command;
 
 use super::ClusterSession;
 use super::error::ClusterError;
+use crate::evidence::secrets::{MASK, is_secret_name, redact, register_process};
 use crate::host::env::search_path::can_be_found;
 use crate::names::serialized_name;
+use crate::verdict::command::shell_line;
 
 const TIMEOUT: Duration = Duration::from_secs(120);
+/// Options that take a password in common tools, such as sshpass and curl.
+const LOGIN_OPTIONS: [&str; 2] = ["-p", "-u"];
 
 /// Each is a program and its arguments. No shell reads them.
 #[derive(Debug, Deserialize)]
@@ -92,6 +97,14 @@ impl Commands {
         Ok(())
     }
 
+    /// The commands without their secrets, for the record of the run.
+    pub(crate) fn describe(&self) -> String {
+        let describe = |step: Step| {
+            format!("{}: {}", serialized_name(&step), shell_line(&without_secrets(self.of(step))))
+        };
+        [Step::Stop, Step::Kill, Step::Start].map(describe).join(", ")
+    }
+
     fn of(&self, step: Step) -> &[String] {
         match step {
             Step::Stop => &self.stop,
@@ -99,6 +112,18 @@ impl Commands {
             Step::Start => &self.start,
         }
     }
+}
+
+fn without_secrets(words: &[String]) -> Vec<String> {
+    register_process(words, &BTreeMap::new());
+    let mut shown = Vec::new();
+    let mut is_secret = false;
+    for word in words {
+        shown.push(if is_secret { MASK.to_owned() } else { redact(word).into_owned() });
+        let option = word.strip_prefix("--").filter(|name| !name.contains('='));
+        is_secret = LOGIN_OPTIONS.contains(&word.as_str()) || option.is_some_and(is_secret_name);
+    }
+    shown
 }
 
 impl ClusterSession {
@@ -147,6 +172,15 @@ mod tests {
 
     fn parse(kill: &str) -> std::result::Result<Commands, DocumentError> {
         parse_document_with_line(&format!("stop: true\nkill: {kill}\nstart: [up]\n"))
+    }
+
+    #[test]
+    fn the_description_has_every_command_and_no_secret() {
+        let kill = "sshpass -p pw1 ctl --password pw2 --token=tk8Zq3vLx9Wm4Rb7 kill broker";
+        let text = parse(kill).expect("valid").describe();
+        assert!(text.starts_with("stop: true, kill: sshpass -p "), "{text}");
+        assert!(text.ends_with(" kill broker, start: up"), "{text}");
+        assert!(["pw1", "pw2", "tk8Z"].iter().all(|secret| !text.contains(secret)), "{text}");
     }
 
     #[test]
