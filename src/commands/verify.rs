@@ -11,6 +11,7 @@ use super::{exit, stderr};
 use crate::commands::runner::output_dir;
 use crate::reports::conformance::file::ParseError;
 use crate::reports::conformance::{CONFORMANCE_FILE, Conformance};
+use crate::reports::html::conformance::CONFORMANCE_PAGE;
 use crate::reports::json::{self, Document};
 use crate::reports::{JSON_FILE, early_end_reason};
 use crate::saved::limit::SizeLimit;
@@ -47,7 +48,7 @@ pub(crate) fn verify(path: &Path, expected_hash: Option<&RootHash>) -> Result<u8
         differences.edits.push(difference);
     }
     differences.edits.extend(rejudged.check_evidence());
-    differences.add("", stored.check(&rejudged));
+    differences.add("", stored.check_with_page(&file, "", &rejudged));
     if let Content::Report(document) = &stored.content
         && path.is_dir()
     {
@@ -56,7 +57,7 @@ pub(crate) fn verify(path: &Path, expected_hash: Option<&RootHash>) -> Result<u8
             document,
             rejudged.run.revision,
         ));
-        differences.add(&format!("{CONFORMANCE_FILE}: "), check_conformance_in(dir, &rejudged));
+        differences.add("", check_conformance_in(dir, &rejudged));
     }
     if run.ackproof != VERSION {
         let version = &run.ackproof;
@@ -67,12 +68,13 @@ pub(crate) fn verify(path: &Path, expected_hash: Option<&RootHash>) -> Result<u8
 
 fn check_conformance_in(dir: &Path, rejudged: &RejudgedRun) -> Differences {
     let path = dir.join(CONFORMANCE_FILE);
-    if path.symlink_metadata().is_err() {
+    if [&path, &dir.join(CONFORMANCE_PAGE)].iter().all(|file| file.symlink_metadata().is_err()) {
         return Differences::default();
     }
+    let prefix = format!("{CONFORMANCE_FILE}: ");
     match StoredDocument::read(&path) {
-        Ok(stored) => stored.check(rejudged),
-        Err(error) => Differences { edits: vec![error.to_string()], results: Vec::new() },
+        Ok(stored) => stored.check_with_page(&path, &prefix, rejudged),
+        Err(error) => Differences { edits: vec![format!("{prefix}{error}")], results: Vec::new() },
     }
 }
 
@@ -153,6 +155,22 @@ impl StoredDocument {
             (canonical, Content::Report(Box::new(report)))
         };
         Ok(Self { content, is_canonical: text == canonical })
+    }
+
+    /// Also checks the page that was written with a `conformance.yaml` at this path. `prefix` comes
+    /// before each difference of the document itself.
+    fn check_with_page(&self, path: &Path, prefix: &str, rejudged: &RejudgedRun) -> Differences {
+        let mut differences = Differences::default();
+        differences.add(prefix, self.check(rejudged));
+        if let Content::Conformance(file) = &self.content
+            && path.ends_with(CONFORMANCE_FILE)
+        {
+            let page = path.with_file_name(CONFORMANCE_PAGE);
+            let verified_file = differences.is_empty().then_some(file.as_ref());
+            let problem = conformance::check_page(&page, verified_file, rejudged);
+            differences.edits.extend(problem.map(|text| format!("{CONFORMANCE_PAGE}: {text}")));
+        }
+        differences
     }
 
     pub(crate) fn check(&self, rejudged: &RejudgedRun) -> Differences {

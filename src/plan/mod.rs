@@ -13,6 +13,7 @@ pub(crate) mod conformance;
 pub(crate) mod crash;
 pub(crate) mod declared_clients;
 mod deviation;
+pub(crate) mod durability;
 pub(crate) mod external;
 mod filter;
 pub(crate) mod fingerprint;

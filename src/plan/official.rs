@@ -4,9 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::conformance::ConformanceProfile;
+use super::durability::DurabilityStep;
 use super::fingerprint::ScenarioKey;
 use crate::names::identity::CellId;
-use crate::names::{BrokerKind, Level};
+use crate::names::{BrokerKind, Level, serialized_name};
 
 /// The lines of all sets, each after the report revisions whose set has it. Never edit the lines
 /// of a released revision: saved reports depend on them.
@@ -17,17 +18,22 @@ const SUITE_HASH_PREFIX: &str = "suites ";
 const ANY_LIBRARY: &str = "*";
 /// Stands for an empty list of features.
 const NO_FEATURES: &str = "-";
+/// The second column of a line that gives the step of durability that a scenario tests.
+const DURABILITY: &str = "durability";
 
 /// By `property/scenario@broker`, the optional features that the scenario needs.
 pub(crate) type ProfileScenarios = BTreeMap<&'static str, BTreeSet<&'static str>>;
 
 /// One set. Apart from its suite hash and contract, it has lines of
 /// `name library level main_hash publishers_hash` and, for the conformance profiles, of
-/// `name profile feature,feature`.
+/// `name profile feature,feature` and `name durability step`.
 #[derive(Debug, Clone)]
 pub(crate) struct OfficialSet {
     entries: BTreeMap<&'static str, Entry>,
     profiles: BTreeMap<&'static str, ProfileScenarios>,
+    /// The scenarios of the brokers' profiles that test durability. A plan does not have the
+    /// faults of a scenario that was unsupported or left out.
+    pub(crate) durability_steps: BTreeMap<&'static str, DurabilityStep>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -76,6 +82,7 @@ impl OfficialSet {
     fn of_revision(revision: u32) -> Self {
         let mut entries: BTreeMap<&'static str, Entry> = BTreeMap::new();
         let mut profiles: BTreeMap<&'static str, ProfileScenarios> = BTreeMap::new();
+        let mut durability_steps = BTreeMap::new();
         for (mut revisions, line) in rows() {
             if !revisions.any(|listed| listed == revision) {
                 continue;
@@ -85,12 +92,16 @@ impl OfficialSet {
                 let entry = entries.entry(name).or_default();
                 entry.level = level;
                 entry.by_library.insert(library, [main_hash, publishers_hash]);
+            } else if let [name, DURABILITY, step_name] = columns[..] {
+                let mut steps = DurabilityStep::ALL.into_iter();
+                let step = steps.find(|step| serialized_name(step) == step_name);
+                durability_steps.extend(step.map(|step| (name, step)));
             } else if let [name, profile, features] = columns[..] {
                 let features = features.split(',').filter(|feature| *feature != NO_FEATURES);
                 profiles.entry(profile).or_default().insert(name, features.collect());
             }
         }
-        Self { entries, profiles }
+        Self { entries, profiles, durability_steps }
     }
 
     /// `None` if the set is older than the profile.
@@ -131,8 +142,10 @@ impl OfficialSet {
 mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
-    use super::{ANY_LIBRARY, NO_FEATURES, SUITE_HASH_PREFIX, TABLE, rows};
-    use crate::names::BrokerKind;
+    use super::{
+        ANY_LIBRARY, DURABILITY, DurabilityStep, NO_FEATURES, SUITE_HASH_PREFIX, TABLE, rows,
+    };
+    use crate::names::{BrokerKind, serialized_name};
     use crate::plan::candidates::{LoadedScenario, controls, loaded_scenarios};
     use crate::plan::conformance::{ConformanceProfile, optional_features};
     use crate::plan::fingerprint::{PassCriteria, unit_hashes};
@@ -225,6 +238,13 @@ mod tests {
             let features = Vec::from_iter(optional_features(scenario, broker)).join(",");
             let features = if features.is_empty() { NO_FEATURES } else { features.as_str() };
             lines.push(format!("{}@{broker} {name} {features}", scenario.id));
+            let spec = scenario.spec;
+            let faults = spec.faults.iter().map(|fault| &fault.value);
+            let step = DurabilityStep::of(faults, spec.topology.nodes, spec.hazard);
+            if let Some(step) = step.filter(|_| profile.tests_broker()) {
+                let step_name = serialized_name(&step);
+                lines.push(format!("{}@{broker} {DURABILITY} {step_name}", scenario.id));
+            }
         }
         lines
     }

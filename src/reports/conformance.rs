@@ -2,7 +2,9 @@
 //! that others can verify and compare. Also renders several reports as one Markdown table.
 
 pub(crate) mod coverage;
+pub(crate) mod durability;
 pub(crate) mod file;
+pub(crate) mod known_defects;
 pub(crate) mod profile_result;
 pub(crate) mod standings;
 
@@ -12,20 +14,23 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use self::coverage::Coverage;
+use self::durability::Durability;
+use self::known_defects::KnownDefect;
 use self::profile_result::ProfileResults;
 use self::standings::{Assessment, Standings};
 use super::{markdown, text};
 use crate::names::identity::CellId;
 use crate::names::{Level, Outcome, serialized_name};
 use crate::plan::conformance::ConformanceProfile;
-use crate::plan::external;
 use crate::plan::fingerprint::Fingerprints;
+use crate::plan::{Plan, external};
 use crate::suite::definition::vocabulary::CONTRACT_VERSION;
+use crate::suite::reference::clause_sources::is_advice;
 use crate::verdict::command::shell_line;
 use crate::verdict::{CellReport, KnownReport, RateReport, RunReport};
 
 pub(crate) const CONFORMANCE_FILE: &str = "conformance.yaml";
-pub(crate) const CONFORMANCE_VERSION: u32 = 1;
+pub(crate) const CONFORMANCE_VERSION: u32 = 2;
 /// Options that make a run skip scenarios.
 const SUBSET_OPTIONS: [&str; 4] = ["--filter", "--shard", "--without", "--only-controls"];
 /// Profiles that have every core scenario.
@@ -42,7 +47,8 @@ pub struct Conformance {
     pub versions: BTreeMap<String, BTreeSet<String>>,
     /// Version of the delivery contract.
     pub(crate) contract: u32,
-    /// Clauses of the delivery contract that an official cell passed and no cell violated.
+    /// Clauses of the delivery contract that an official cell passed and no cell violated. A
+    /// client's or broker's profile leaves out those that only advise the application.
     pub clauses: BTreeSet<String>,
     pub levels: BTreeMap<Level, LevelReport>,
     /// Expected losses that were observed, by cell.
@@ -63,6 +69,12 @@ pub struct Conformance {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
     pub(crate) standings: Option<Standings>,
+    /// What the broker's data survives. Absent in version 1, and for a client's profile.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) durability: Durability,
+    /// The recorded defects of the tested releases. They change no result, and are not verified.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) known_defects: Vec<KnownDefect>,
 }
 
 /// The implementation under test, as described by its maintainer.
@@ -99,12 +111,17 @@ pub struct TestedRun {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Shown")]
 pub struct LevelReport {
-    pub result: LevelResult,
+    /// Absent for a client's or broker's profile, whose result is under `profile_results`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub result: Option<LevelResult>,
     pub counts: LevelCounts,
     pub(crate) passed: BTreeSet<String>,
     pub(crate) failed: BTreeMap<String, String>,
     /// Cells that were inconclusive or had a known deviation.
     pub(crate) skipped: BTreeMap<String, String>,
+    /// Those of `skipped` that had a known deviation. Absent in version 1.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) known: BTreeSet<String>,
     pub unsupported: BTreeMap<String, String>,
 }
 
@@ -168,12 +185,13 @@ impl Conformance {
     /// `revision` selects the official scenario set of a run that used other suites.
     pub(crate) fn from_report(
         report: &RunReport,
-        tested: &Fingerprints,
+        plans: &[&Plan],
         plan_sha256: &str,
         revision: u32,
         implementation: Implementation,
     ) -> Self {
-        let coverage = Coverage::measure(report, Some(tested), revision);
+        let tested = Fingerprints::from_plans(plans.iter().copied());
+        let mut coverage = Coverage::measure(report, Some(&tested), revision);
         let partial = partial_reasons(report);
         let mut cells_by_level: BTreeMap<Level, Vec<&CellReport>> = BTreeMap::new();
         for cell in &report.cells {
@@ -215,9 +233,27 @@ impl Conformance {
             coverage: None,
             profile_results: profile_result::judge(report, &coverage.unofficial, revision),
             standings: Some(Assessment::of(report, &coverage.unofficial, revision).standings()),
+            durability: durability::judge(report, plans, &coverage.unofficial, revision),
+            known_defects: Vec::new(),
         };
         coverage.apply(report, &mut document);
+        if !document.profile_results.is_empty() {
+            document.keep_only_profile_results();
+            coverage.missing.clear();
+        }
         Self { coverage: Some(coverage), ..document }
+    }
+
+    /// The reasons why the run or its profile is incomplete.
+    pub(crate) fn gaps(&self) -> BTreeSet<&str> {
+        let of_profiles = self.profile_results.values().flat_map(|result| &result.partial);
+        of_profiles.chain(&self.run.partial).map(String::as_str).collect()
+    }
+
+    /// A profile has only a part of each level, and its subject is not the application.
+    fn keep_only_profile_results(&mut self) {
+        self.levels.values_mut().for_each(|level| level.result = None);
+        self.clauses.retain(|clause| !is_advice(clause));
     }
 }
 
@@ -270,6 +306,18 @@ fn tested_versions(report: &RunReport) -> BTreeMap<String, BTreeSet<String>> {
     versions
 }
 
+impl LevelCounts {
+    fn result(self, has_gaps: bool) -> LevelResult {
+        if self.failed > 0 {
+            LevelResult::Failure
+        } else if has_gaps || self.skipped > 0 || self.passed == 0 {
+            LevelResult::Partial
+        } else {
+            LevelResult::Success
+        }
+    }
+}
+
 impl LevelReport {
     fn new(level: Level, cells: &[&CellReport], partial_reasons: &[String]) -> Self {
         let reasons_by_cell = |outcomes: &[Outcome]| -> BTreeMap<String, String> {
@@ -279,33 +327,32 @@ impl LevelReport {
         let passed: BTreeSet<String> = reasons_by_cell(&[Outcome::Pass]).into_keys().collect();
         let failed = reasons_by_cell(&[Outcome::Fail]);
         let skipped = reasons_by_cell(&[Outcome::Inconclusive, Outcome::Known]);
+        let known = reasons_by_cell(&[Outcome::Known]).into_keys().collect();
         let unsupported = reasons_by_cell(&[Outcome::Unsupported]);
-        // Unsupported scenarios are allowed only outside the core level.
-        let lacks_core_feature = level == Level::Core && !unsupported.is_empty();
-        let has_gaps = !partial_reasons.is_empty() || !skipped.is_empty() || lacks_core_feature;
-        let result = if !failed.is_empty() {
-            LevelResult::Failure
-        } else if has_gaps || passed.is_empty() {
-            LevelResult::Partial
-        } else {
-            LevelResult::Success
-        };
         let counts = LevelCounts {
             passed: passed.len(),
             failed: failed.len(),
             skipped: skipped.len(),
             unsupported: unsupported.len(),
         };
-        Self { result, counts, passed, failed, skipped, unsupported }
+        // Unsupported scenarios are allowed only outside the core level.
+        let lacks_core_feature = level == Level::Core && !unsupported.is_empty();
+        let result = counts.result(!partial_reasons.is_empty() || lacks_core_feature);
+        Self { result: Some(result), counts, passed, failed, skipped, known, unsupported }
     }
 
-    /// The distinct outcomes of each scenario, over all its brokers and clients.
-    fn outcomes_by_scenario(&self) -> BTreeMap<&str, BTreeSet<&'static str>> {
+    /// The distinct outcomes of each scenario, over all its brokers and clients. `undecided` is the
+    /// word for a skipped cell that is not listed as known.
+    fn outcomes_by_scenario(
+        &self,
+        undecided: &'static str,
+    ) -> BTreeMap<&str, BTreeSet<&'static str>> {
         let mut scenarios: BTreeMap<&str, BTreeSet<&'static str>> = BTreeMap::new();
         for (outcome, cell_ids) in [
             ("pass", self.passed.iter().collect::<Vec<_>>()),
             ("**fail**", self.failed.keys().collect()),
-            ("skipped", self.skipped.keys().collect()),
+            ("known", self.known.iter().collect()),
+            (undecided, self.skipped.keys().filter(|id| !self.known.contains(*id)).collect()),
             ("unsupported", self.unsupported.keys().collect()),
         ] {
             for id in cell_ids {
@@ -327,7 +374,7 @@ fn table_with_rows(reports: &[Conformance], extra_rows: Vec<(String, Vec<String>
         let Implementation { organization, project, version, .. } = &report.implementation;
         markdown::escape(&format!("{organization} {project} {version}"))
     });
-    let partial = per_report(&|report| match report.run.partial.as_slice() {
+    let partial = per_report(&|report| match Vec::from_iter(report.gaps()).as_slice() {
         [] => "no".to_owned(),
         reasons => markdown::escape(&reasons.join("; ")),
     });
@@ -341,16 +388,22 @@ fn table_with_rows(reports: &[Conformance], extra_rows: Vec<(String, Vec<String>
     page.push_str(&row("partial", partial));
     let levels: BTreeSet<&Level> = reports.iter().flat_map(|report| report.levels.keys()).collect();
     for level in levels {
-        let results = per_report(&|report| match report.levels.get(level) {
-            Some(level_report) => format!("**{}**", serialized_name(&level_report.result)),
-            None => "–".to_owned(),
+        let results = per_report(&|report| {
+            // Version 1 also rated the levels of a profile.
+            let own = report.levels.get(level).filter(|_| report.profile_results.is_empty());
+            match own.and_then(|level_report| level_report.result) {
+                Some(result) => format!("**{}**", serialized_name(&result)),
+                None => "–".to_owned(),
+            }
         });
         page.push_str(&row(&format!("**{level}**"), results));
-        let columns: Vec<_> = reports
-            .iter()
-            .map(|report| report.levels.get(level).map(LevelReport::outcomes_by_scenario))
-            .map(Option::unwrap_or_default)
-            .collect();
+        let mut columns = Vec::new();
+        for report in reports {
+            let may_be_known = report.version == 1 && !report.known.is_empty();
+            let undecided = if may_be_known { "inconclusive or known" } else { "inconclusive" };
+            let outcomes = report.levels.get(level).map(|one| one.outcomes_by_scenario(undecided));
+            columns.push(outcomes.unwrap_or_default());
+        }
         let scenarios: BTreeSet<&str> = columns.iter().flat_map(BTreeMap::keys).copied().collect();
         for scenario in scenarios {
             let outcomes = columns.iter().map(|column| match column.get(scenario) {

@@ -12,17 +12,19 @@ use super::{exit, output};
 use crate::checks::format_count;
 use crate::commands::runner::directory_lock::DirectoryLock;
 use crate::commands::runner::output_files;
+use crate::dependencies::bundled_with;
 use crate::names::user_file::{self, FileKind, ReadError};
 use crate::names::{Outcome, serialized_name};
-use crate::plan::fingerprint::Fingerprints;
+use crate::plan::Plan;
 use crate::reports::conformance::coverage::Coverage;
 use crate::reports::conformance::file::{ParseError, comparison_table};
 use crate::reports::conformance::profile_result::ProfileResult;
 use crate::reports::conformance::standings::{Assessment, Standing};
 use crate::reports::conformance::{
-    CONFORMANCE_FILE, Conformance, Implementation, ImplementationError, LevelCounts,
+    CONFORMANCE_FILE, Conformance, Implementation, ImplementationError, LevelCounts, known_defects,
 };
 use crate::reports::html::conformance::{CONFORMANCE_PAGE, ConformancePage};
+use crate::reports::text::escape_line;
 use crate::reports::{checksum, write_atomically};
 use crate::saved::EvidenceError;
 use crate::saved::parts::SavedRun;
@@ -111,28 +113,32 @@ fn write_conformance(dir: &Path, implementation_file: &Path) -> Result<String, R
         return Err(ReportError::DamagedEvidence { cells: damaged });
     }
     let file = conformance_file(&run, &run.report, implementation);
-    let unofficial = file.coverage.clone().unwrap_or_default().unofficial;
-    let assessment = Assessment::of(&run.report, &unofficial, run.oldest_revision());
-    let plans = run.parts.iter().map(|part| &part.evidence.plan).collect();
-    let page = ConformancePage { file: &file, report: &run.report, assessment: &assessment, plans };
-    let page = checksum::append(page.render(), &run.report.run.root_hash);
-    let documents = [(CONFORMANCE_FILE, to_yaml(&file)?), (CONFORMANCE_PAGE, page)];
+    let page = conformance_page(&file, &run);
+    let page_text = checksum::append(page.render(), &run.report.run.root_hash);
+    let documents = [(CONFORMANCE_FILE, to_yaml(&file)?), (CONFORMANCE_PAGE, page_text)];
     for (name, text) in &documents {
         output_files::check_writable(dir, name)
             .and_then(|()| write_atomically(dir, name, text))
             .map_err(|error| ReportError::Write { name, error })?;
     }
-    // A conformance profile covers only a part of each level, so their results say nothing new.
     let mut lines = if file.profile_results.is_empty() { level_summary(&file) } else { Vec::new() };
     for (subject, result) in &file.profile_results {
         lines.extend(profile_summary(&file.run.profile, subject, result));
     }
-    lines.extend(failures(&run.report, &assessment));
+    for (step, report) in &file.durability {
+        lines.push(format!("durability, {step}: {}", escape_line(&report.to_string())));
+    }
+    for feature in file.defective_features() {
+        for defect in file.defects_of(feature) {
+            lines.push(format!("known in {feature}: {} ({})", defect.id, defect.describe_harm()));
+        }
+    }
+    lines.extend(failures(&run.report, &page.assessment));
     lines.extend(documents.map(|(name, _)| format!("wrote {}", dir.join(name).display())));
     Ok(lines.join("\n"))
 }
 
-/// The failed features, clauses and cells, and whether durability was tested.
+/// The failed features, clauses and cells.
 fn failures(report: &RunReport, assessment: &Assessment) -> Vec<String> {
     let mut lines = Vec::new();
     for (kind, all) in [("features", &assessment.features), ("clauses", &assessment.clauses)] {
@@ -142,7 +148,6 @@ fn failures(report: &RunReport, assessment: &Assessment) -> Vec<String> {
     }
     let failed = report.cells.iter().filter(|cell| cell.outcome == Outcome::Fail);
     lines.extend(failed.map(|cell| format!("failed: {}", one_line(&cell.id))));
-    lines.extend(assessment.describe_durability(report));
     lines
 }
 
@@ -207,9 +212,24 @@ pub(crate) fn conformance_file(
     report: &RunReport,
     implementation: Implementation,
 ) -> Conformance {
-    let scenarios = Fingerprints::from_plans(run.parts.iter().map(|part| &part.evidence.plan));
+    let plans = plans_of(run);
     let revision = run.oldest_revision();
-    Conformance::from_report(report, &scenarios, &run.plan_sha256(), revision, implementation)
+    let file =
+        Conformance::from_report(report, &plans, &run.plan_sha256(), revision, implementation);
+    Conformance { known_defects: known_defects::find(&file, &plans, bundled_with), ..file }
+}
+
+pub(crate) fn conformance_page<'a>(
+    file: &'a Conformance,
+    run: &'a SavedRun,
+) -> ConformancePage<'a> {
+    let unofficial = file.coverage.clone().unwrap_or_default().unofficial;
+    let assessment = Assessment::of(&run.report, &unofficial, run.oldest_revision());
+    ConformancePage { file, report: &run.report, assessment, plans: plans_of(run) }
+}
+
+fn plans_of(run: &SavedRun) -> Vec<&Plan> {
+    run.parts.iter().map(|part| &part.evidence.plan).collect()
 }
 
 fn compare_documents(paths: &[PathBuf]) -> Result<String, ReportError> {

@@ -1,14 +1,22 @@
-//! Compares a stored `conformance.yaml` with the one that its evidence yields now.
+//! Compares a stored `conformance.yaml` and its page with those that the evidence yields now.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use serde_json::Value;
 
-use crate::commands::report::conformance_file;
-use crate::reports::conformance::{Conformance, LevelCounts, LevelResult};
+use super::VERSION;
+use crate::commands::report::{conformance_file, conformance_page};
+use crate::commands::stderr;
+use crate::reports::checksum;
+use crate::reports::conformance::durability::Survival;
+use crate::reports::conformance::file::FORMER_DURABILITY;
+use crate::reports::conformance::standings::Standing;
+use crate::reports::conformance::{CONFORMANCE_FILE, Conformance, LevelCounts, LevelResult};
 use crate::saved::digests::{ListedCells, cells_of_conformance, cells_of_report, outcomes_digest};
-use crate::saved::verify::fields;
+use crate::saved::limit::SizeLimit;
 use crate::saved::verify::rejudge::{Differences, RejudgedRun};
+use crate::saved::verify::{fields, pages};
 
 /// The sections that say what was tested. Rules decide all others.
 const IDENTITIES: [&str; 5] = ["version", "run", "versions", "contract", "evidence"];
@@ -18,7 +26,17 @@ const LATER_SECTIONS: [(&str, u32); 2] = [("coverage", 2), ("standings", 7)];
 
 pub(crate) fn check(stored: &Conformance, rejudged: &RejudgedRun) -> Differences {
     let run = &rejudged.run;
-    let current = conformance_file(run, &run.report, stored.implementation.clone());
+    let mut current = conformance_file(run, &run.report, stored.implementation.clone());
+    // A later release knows other defects, which must not make a report look edited.
+    let mut unlisted = std::mem::replace(&mut current.known_defects, stored.known_defects.clone());
+    unlisted.retain(|defect| stored.known_defects.iter().all(|listed| listed.id != defect.id));
+    if !unlisted.is_empty() {
+        let ids = Vec::from_iter(unlisted.into_iter().map(|defect| defect.id)).join(", ");
+        stderr::message(&format!("the report does not list these known defects: {ids}"));
+    }
+    if stored.version == 1 && rejudged.is_older_revision() {
+        limit_to_version_1(&mut current, stored);
+    }
     let edits = fields::differences(&stored.to_json(), &current.to_json());
     if edits.is_empty() || !rejudged.is_older_revision() {
         return Differences { edits, results: Vec::new() };
@@ -47,6 +65,48 @@ pub(crate) fn check(stored: &Conformance, rejudged: &RejudgedRun) -> Differences
     // The other results follow from the cells.
     differences.results = changed_cells.collect();
     differences
+}
+
+/// Leaves out the results that version 1 did not have. It said "untested" of durability, where
+/// version 2 has no step that was run.
+fn limit_to_version_1(current: &mut Conformance, stored: &Conformance) {
+    current.version = 1;
+    current.levels.values_mut().for_each(|level| level.known.clear());
+    let steps = std::mem::take(&mut current.durability);
+    let is_untested = steps.values().all(|step| step.result == Survival::NotRun);
+    let stated = stored.standings.as_ref().and_then(|one| one.features.get(FORMER_DURABILITY));
+    if let Some(standings) = &mut current.standings
+        && is_untested
+        && stated == Some(&Standing::Untested)
+    {
+        standings.features.insert(FORMER_DURABILITY.to_owned(), Standing::Untested);
+    }
+}
+
+/// Describes how the page at `path` was edited. A missing page claims nothing. `file` is its
+/// document, if that has verified.
+pub(super) fn check_page(
+    path: &Path,
+    file: Option<&Conformance>,
+    rejudged: &RejudgedRun,
+) -> Option<String> {
+    path.symlink_metadata().ok()?;
+    let text = match SizeLimit::EVIDENCE.read_text(path) {
+        Ok(text) => text,
+        Err(error) => return Some(error.to_string()),
+    };
+    let run = &rejudged.run.report.run;
+    if let Some(problem) = pages::checksum_problem(&text, &run.root_hash, rejudged.run.revision) {
+        return Some(problem.to_owned());
+    }
+    // Anyone can recompute a checksum, but only the release of the run can render its page again.
+    let page = conformance_page(file?, &rejudged.run);
+    let is_intact = if run.ackproof == VERSION && !rejudged.is_older_revision() {
+        text == checksum::append(page.render(), &run.root_hash)
+    } else {
+        page.agrees_with(&text)
+    };
+    (!is_intact).then(|| format!("it is not the page of {CONFORMANCE_FILE}"))
 }
 
 fn have_same_ids(first: &ListedCells<'_>, second: &ListedCells<'_>) -> bool {
@@ -103,7 +163,8 @@ fn wrong_totals(results: &Conformance) -> Vec<String> {
         if level.counts != counts {
             problems.push(format!("levels.{name}.counts: these are not the numbers of its cells"));
         }
-        if (level.result == LevelResult::Failure) == level.failed.is_empty() {
+        let contradicts = |result| (result == LevelResult::Failure) == level.failed.is_empty();
+        if level.result.is_some_and(contradicts) {
             problems.push(format!("levels.{name}.result: it does not follow from its cells"));
         }
     }

@@ -7,10 +7,11 @@ use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 
 use super::profile_result::{ProfileResults, scenario_key};
-use super::standings::Standings;
+use super::standings::{Standings, gap_of};
 use super::{Conformance, LevelResult};
 use crate::names::{Level, Outcome};
 use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
+use crate::plan::gap::Gap;
 use crate::plan::official::OfficialSet;
 use crate::reports::control_kinds::breaks_system;
 use crate::verdict::{CellReport, RunReport};
@@ -20,6 +21,7 @@ use crate::verdict::{CellReport, RunReport};
 #[serde(deny_unknown_fields)]
 pub(crate) struct Coverage {
     /// Official scenarios that were not run unchanged, by level, as `scenario@broker+library`.
+    /// Empty for a client's or broker's profile, whose result lists its own.
     pub(crate) missing: BTreeMap<String, BTreeSet<String>>,
     /// Cells that do not count: their scenario is not official, or differs from the official one.
     pub(crate) unofficial: BTreeSet<String>,
@@ -86,10 +88,15 @@ impl Coverage {
                 && !cells().any(|cell| matches!(cell.outcome, Outcome::Fail | Outcome::Known))
         });
         for (level, level_report) in &mut document.levels {
+            let is_untested = |cell: &CellReport| {
+                let counts = cell.level == *level && !self.unofficial.contains(&cell.id);
+                counts && gap_of(cell) == Some(Gap::Untested)
+            };
             let is_covered = self.missing.get(&level.to_string()).is_some_and(BTreeSet::is_empty)
-                && !level_report.passed.is_subset(&self.unofficial);
-            if level_report.result == LevelResult::Success && !is_covered {
-                level_report.result = LevelResult::Partial;
+                && !level_report.passed.is_subset(&self.unofficial)
+                && !report.cells.iter().any(is_untested);
+            if level_report.result == Some(LevelResult::Success) && !is_covered {
+                level_report.result = Some(LevelResult::Partial);
             }
         }
     }

@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::standings::absent_feature;
 use super::{LevelCounts, LevelReport, LevelResult, early_end, subset_options};
 use crate::checks::format_count;
 use crate::names::{Level, Outcome, ServerKind, serialized_name};
 use crate::plan::conformance::{ConformanceProfile, ImplementationKind};
-use crate::plan::external::BROKER_CONTROL;
 use crate::plan::fingerprint::ScenarioKey;
 use crate::plan::official::{OfficialSet, ProfileScenarios};
 use crate::reports::{markdown, text, wording};
@@ -29,8 +29,11 @@ pub(crate) struct ProfileResult {
     pub(crate) partial: Vec<String>,
     /// Optional features for which a scenario passed, and none failed, was skipped or is missing.
     supported_features: BTreeSet<String>,
-    /// Features that the implementation lacks or that could not be tested, with a reason.
+    /// Features that the implementation lacks, with a reason. Version 1 also has untested ones.
     unsupported_features: BTreeMap<String, String>,
+    /// Features that it may have, but of which no scenario could run, with a reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    untested_features: BTreeMap<String, String>,
     /// Official scenarios that were not run unchanged, as `scenario@broker`.
     missing: BTreeSet<String>,
     /// The cells that could not run, with a reason.
@@ -97,41 +100,51 @@ impl<'a> ProfileRun<'a> {
     fn judge(&self, cells: &[&CellReport]) -> ProfileResult {
         let missing = self.missing_scenarios(cells);
         let unsupported_features = self.unsupported_features(cells);
+        let mut untested_features = self.features_without_a_run(cells);
+        untested_features.retain(|feature, _| !unsupported_features.contains_key(feature));
         let mut supported_features = self.proven_features(cells, &missing);
         supported_features.retain(|feature| !unsupported_features.contains_key(feature));
         let partial = self.gaps(cells, &missing);
-        // The rules of the extended level allow unsupported cells. `gaps` has the forbidden ones.
-        let LevelReport { result, counts, unsupported, .. } =
-            LevelReport::new(Level::Extended, cells, &partial);
+        let LevelReport { counts, unsupported, .. } = LevelReport::new(Level::Extended, cells, &[]);
         ProfileResult {
-            result,
+            result: counts.result(!partial.is_empty()),
             counts,
             partial,
             supported_features,
             unsupported_features,
+            untested_features,
             missing,
             unsupported,
         }
     }
 
-    /// The missing capabilities, and the features of which no cell could run on a cluster.
     fn unsupported_features(&self, cells: &[&CellReport]) -> BTreeMap<String, String> {
-        let mut tested: BTreeSet<&str> = BTreeSet::new();
-        for cell in cells.iter().filter(|cell| cell.unsupported.is_none()) {
-            tested.extend(self.official_features(cell).into_iter().flatten().copied());
-        }
         let mut reasons = BTreeMap::new();
         for cell in cells {
-            let Some(lack) = &cell.unsupported else { continue };
-            let mut names = vec![lack.capability.clone()];
-            if lack.capability == BROKER_CONTROL {
-                let features = self.official_features(cell).into_iter().flatten().copied();
-                names.extend(features.filter(|name| !tested.contains(*name)).map(String::from));
-            }
-            for name in names {
-                reasons.entry(name).or_insert_with(|| text::escape_line_max(&lack.reason, 300));
+            let feature = absent_feature(cell, Some(self.profile));
+            if let Some((feature, lack)) = feature.zip(cell.unsupported.as_ref()) {
+                let reason = text::escape_line_max(&lack.reason, 300);
+                reasons.entry(feature.to_owned()).or_insert(reason);
             }
         }
+        reasons
+    }
+
+    /// The features whose cells are all unsupported, with the reason of the first.
+    fn features_without_a_run(&self, cells: &[&CellReport]) -> BTreeMap<String, String> {
+        let mut reasons = BTreeMap::new();
+        let mut tested = BTreeSet::new();
+        for cell in cells {
+            for feature in self.official_features(cell).into_iter().flatten().copied() {
+                if cell.unsupported.is_none() {
+                    tested.insert(feature);
+                } else {
+                    let reason = text::escape_line_max(&cell.reason, 300);
+                    reasons.entry(feature.to_owned()).or_insert(reason);
+                }
+            }
+        }
+        reasons.retain(|feature, _| !tested.contains(feature.as_str()));
         reasons
     }
 
@@ -153,12 +166,13 @@ impl<'a> ProfileRun<'a> {
         if cell.outcome != Outcome::Unsupported {
             return false;
         }
-        let (Some(features), Some(lack)) = (self.official_features(cell), &cell.unsupported) else {
-            return true;
-        };
+        let Some(features) = self.official_features(cell) else { return true };
         match self.profile.kind {
-            ImplementationKind::Client => !features.contains(lack.capability.as_str()),
-            // The plan has no cell for a client's gap, so this one is the server's.
+            ImplementationKind::Client => {
+                absent_feature(cell, Some(self.profile)).is_none_or(|name| !features.contains(name))
+            }
+            // No existing cluster lets ackproof cut its power or stop one node, so another vendor's
+            // server could never succeed otherwise. The report names what is untested.
             ImplementationKind::Broker => cell.level == Level::Core,
         }
     }
@@ -197,7 +211,9 @@ impl<'a> ProfileRun<'a> {
         }
         for cell in cells {
             if self.is_forbidden_gap(cell) {
-                gaps.push(format!("{} is required but unsupported", cell.id));
+                let is_absent = absent_feature(cell, Some(self.profile)).is_some();
+                let gap = if is_absent { "required but unsupported" } else { "untested" };
+                gaps.push(format!("{} is {gap}", cell.id));
             } else if matches!(cell.outcome, Outcome::Inconclusive | Outcome::Known) {
                 gaps.push(format!("{} is {}", cell.id, serialized_name(&cell.outcome)));
             }
@@ -237,11 +253,12 @@ impl ProfileResult {
     }
 
     /// The names and values of the rows that show this result.
-    pub(crate) fn rows(&self) -> [(&'static str, String); 3] {
+    pub(crate) fn rows(&self) -> [(&'static str, String); 4] {
         [
             ("result", self.summary()),
             ("supported features", feature_list(self.supported_features.iter())),
             ("unsupported features", feature_list(self.unsupported_features.keys())),
+            ("untested features", feature_list(self.untested_features.keys())),
         ]
     }
 }
@@ -275,4 +292,4 @@ fn table_cell(results: &ProfileResults, row_index: usize) -> String {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -6,15 +6,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::profile_result::{ProfileRun, scenario_key};
-use crate::checks::format_count;
 use crate::names::Outcome;
 use crate::plan::conformance::ConformanceProfile;
-use crate::plan::external::BROKER_CONTROL;
+use crate::plan::gap::Gap;
+use crate::suite::definition::manifest::MissingCapability;
+use crate::suite::reference::clause_sources::is_advice;
 use crate::verdict::{CellReport, RunReport};
-
-/// The feature of the scenarios that restart the broker. No other scenario can tell a durable
-/// server from one that keeps its messages in memory.
-pub(crate) const DURABILITY: &str = "durability";
 
 /// The result of one feature or clause.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -24,7 +21,7 @@ pub(crate) enum Standing {
     Passed,
     /// A scenario failed, or showed a known deviation.
     Failed,
-    /// The implementation lacks what all of its scenarios need.
+    /// The implementation lacks the feature, or what all scenarios of the clause need.
     Absent,
     /// ackproof did not run all of its scenarios, or could not judge one.
     Untested,
@@ -58,27 +55,31 @@ impl Assessment {
             |scenario: &str| run.as_ref().map(|run| run.features_of(scenario)).unwrap_or_default();
         let mut by_feature: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         let mut by_clause: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-        if profile.is_none_or(ConformanceProfile::tests_broker) {
-            by_feature.insert(DURABILITY.to_owned(), Vec::new());
-        }
         for (index, cell) in report.cells.iter().enumerate() {
             let mut features: BTreeSet<&str> = features_of(&scenario_key(cell).name);
-            features.extend(missing_feature(cell));
-            features.extend(restarts_broker(cell).then_some(DURABILITY));
+            features.extend(absent_feature(cell, profile));
             for feature in features {
                 by_feature.entry(feature.to_owned()).or_default().push(index);
             }
-            for clause in &cell.clauses {
+            for clause in cell.clauses.iter().filter(|id| run.is_none() || !is_advice(id)) {
                 by_clause.entry(clause.clone()).or_default().push(index);
             }
         }
         let all_cells = Vec::from_iter(&report.cells);
         let missing = run.iter().flat_map(|run| run.missing_scenarios(&all_cells));
-        let judge = |(name, cells): (String, Vec<usize>)| {
+        let judge = |name: String, cells: Vec<usize>, is_feature: bool| {
             let reports = Vec::from_iter(cells.iter().map(|index| &report.cells[*index]));
-            (name, Grounds { standing: standing_of(&reports, unofficial), cells })
+            let mut lacks = reports.iter().map(|cell| absent_feature(cell, profile));
+            // A feature's scenarios can also need another one, which says nothing about it.
+            let is_absent = if is_feature {
+                lacks.any(|feature| feature == Some(name.as_str()))
+            } else {
+                lacks.all(|feature| feature.is_some())
+            };
+            (name, Grounds { standing: standing_of(&reports, unofficial, is_absent), cells })
         };
-        let mut features = BTreeMap::from_iter(by_feature.into_iter().map(judge));
+        let features = by_feature.into_iter().map(|(name, cells)| judge(name, cells, true));
+        let mut features = BTreeMap::from_iter(features);
         for feature in missing.flat_map(|scenario| features_of(&scenario)) {
             let untested = Grounds { standing: Standing::Untested, cells: Vec::new() };
             let grounds = features.entry(feature.to_owned()).or_insert(untested);
@@ -86,28 +87,8 @@ impl Assessment {
                 grounds.standing = Standing::Untested;
             }
         }
-        Self { features, clauses: by_clause.into_iter().map(judge).collect() }
-    }
-
-    /// What the restarts show about the server's data. `None` for a client.
-    pub(crate) fn describe_durability(&self, report: &RunReport) -> Option<String> {
-        let Grounds { standing, cells } = self.features.get(DURABILITY)?;
-        let passed = cells.iter().filter(|index| report.cells[**index].outcome == Outcome::Pass);
-        Some(match (standing, passed.count() as u64) {
-            // The number shows how little a filtered run has tested.
-            (Standing::Passed, passes) => format!(
-                "Durability was tested: the server kept its data through restarts in {}.",
-                format_count(passes, "cell")
-            ),
-            (Standing::Failed, _) => {
-                "Durability was tested, and a scenario with a restart failed.".to_owned()
-            }
-            (_, 0) => {
-                "Durability was not tested. A server that stores nothing can have this result."
-                    .to_owned()
-            }
-            _ => "Durability was tested in part: not every restart could be judged.".to_owned(),
-        })
+        let clauses = by_clause.into_iter().map(|(name, cells)| judge(name, cells, false));
+        Self { features, clauses: clauses.collect() }
     }
 
     pub(crate) fn standings(&self) -> Standings {
@@ -118,17 +99,27 @@ impl Assessment {
     }
 }
 
-/// `None` if the cell ran, or only ackproof's access to the server was lacking.
-fn missing_feature(cell: &CellReport) -> Option<&str> {
-    let capability = cell.unsupported.as_ref()?.capability.as_str();
-    (capability != BROKER_CONTROL).then_some(capability)
+/// `None` if the cell ran.
+pub(super) fn gap_of(cell: &CellReport) -> Option<Gap> {
+    cell.unsupported.as_ref().map(MissingCapability::gap)
 }
 
-fn restarts_broker(cell: &CellReport) -> bool {
-    cell.faults.iter().any(|fault| fault.kind == "restart" && fault.target == "broker")
+/// The feature that the cell needs and the report's subject lacks. An old broker leaves a client's
+/// feature untested. Without a profile, the subject is the client together with the broker.
+pub(super) fn absent_feature(
+    cell: &CellReport,
+    profile: Option<ConformanceProfile>,
+) -> Option<&str> {
+    let missing = cell.unsupported.as_ref()?;
+    let is_of_subject = match missing.gap() {
+        Gap::Client => profile.is_none_or(|profile| !profile.tests_broker()),
+        Gap::Server => profile.is_none_or(ConformanceProfile::tests_broker),
+        Gap::Untested => false,
+    };
+    is_of_subject.then_some(missing.capability.as_str())
 }
 
-fn standing_of(cells: &[&CellReport], unofficial: &BTreeSet<String>) -> Standing {
+fn standing_of(cells: &[&CellReport], unofficial: &BTreeSet<String>, is_absent: bool) -> Standing {
     let has = |outcome: Outcome| cells.iter().any(|cell| cell.outcome == outcome);
     let counts =
         |cell: &&CellReport| cell.outcome == Outcome::Pass && !unofficial.contains(&cell.id);
@@ -136,7 +127,7 @@ fn standing_of(cells: &[&CellReport], unofficial: &BTreeSet<String>) -> Standing
         Standing::Failed
     } else if cells.iter().any(counts) && !has(Outcome::Inconclusive) {
         Standing::Passed
-    } else if !cells.is_empty() && cells.iter().all(|cell| missing_feature(cell).is_some()) {
+    } else if is_absent {
         Standing::Absent
     } else {
         Standing::Untested

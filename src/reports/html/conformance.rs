@@ -11,25 +11,29 @@ use crate::names::{Outcome, serialized_name};
 use crate::plan::external::EXTERNAL_SOURCE;
 use crate::plan::{Plan, Unit};
 use crate::reports::HTML_FILE;
+use crate::reports::conformance::durability::Survival;
+use crate::reports::conformance::known_defects::OTHER_FEATURES;
 use crate::reports::conformance::profile_result::ProfileResult;
-use crate::reports::conformance::standings::{Assessment, DURABILITY, Grounds, Standing};
+use crate::reports::conformance::standings::{Assessment, Grounds, Standing};
 use crate::reports::conformance::{CONFORMANCE_FILE, Conformance, Implementation};
 use crate::reports::text::{escape_line, escape_short};
-use crate::suite::reference::clause_sources::origin_of;
+use crate::suite::definition::vocabulary::is_url;
+use crate::suite::reference::clause_sources::{is_advice, origin_of};
 use crate::suite::reference::descriptions::{CAPABILITIES, CLAUSES};
 use crate::verdict::RunReport;
 
 pub(crate) const CONFORMANCE_PAGE: &str = "conformance.html";
 const TERMS: &str = "A cell is one scenario with one client and one server. A success has no \
     failed cell, but optional features can be absent. A partial result has a gap, which is named \
-    above. Untested means that a scenario did not run, or could not be judged.";
+    above. Untested means that a scenario did not run, or could not be judged. A known defect was \
+    found apart from this run, and changes no result.";
 const CLUSTER_NOTE: &str = "The publisher ran this server, and supplied any commands that restart \
     it. ackproof confirms only that the server stopped responding and came back.";
 
 pub(crate) struct ConformancePage<'a> {
     pub(crate) file: &'a Conformance,
     pub(crate) report: &'a RunReport,
-    pub(crate) assessment: &'a Assessment,
+    pub(crate) assessment: Assessment,
     /// One for each merged run.
     pub(crate) plans: Vec<&'a Plan>,
 }
@@ -43,6 +47,7 @@ impl ConformancePage<'_> {
             main {
                 (self.problems("failed", "What failed", &[Outcome::Fail, Outcome::Known]))
                 (self.problems("unjudged", "What could not be judged", &[Outcome::Inconclusive]))
+                (self.durability())
                 (self.configuration())
                 (self.features())
                 (self.clauses())
@@ -51,13 +56,30 @@ impl ConformancePage<'_> {
         document(&format!("conformance of {product}"), STYLE, "", &body)
     }
 
+    /// Whether a page of any release has the document's results, and as many passed and failed
+    /// features and clauses. Saved pages have this markup, so it cannot change.
+    pub(crate) fn agrees_with(&self, saved_page: &str) -> bool {
+        let has_result = |(_, result): &(String, String)| {
+            saved_page.contains(&format!("<p class=\"title\"><b>{result}</b>"))
+        };
+        let has_count = |standing: &Standing| {
+            let Some(stated) = &self.file.standings else { return true };
+            let all = stated.features.values().chain(stated.clauses.values());
+            let label = format!(">{}</span>", serialized_name(standing));
+            saved_page.matches(&label).count() == all.filter(|one| *one == standing).count()
+        };
+        saved_page.contains(&self.file.evidence.root_hash)
+            && self.results().iter().all(has_result)
+            && [Standing::Passed, Standing::Failed].iter().all(has_count)
+    }
+
     /// The results of the report's conformance profile, or else of its levels.
     fn results(&self) -> Vec<(String, String)> {
         let Conformance { levels, run, profile_results, .. } = self.file;
         if profile_results.is_empty() {
             return levels
                 .iter()
-                .map(|(name, one)| (name.to_string(), serialized_name(&one.result)))
+                .filter_map(|(name, one)| Some((name.to_string(), serialized_name(&one.result?))))
                 .collect();
         }
         let describe = |(subject, result): (&String, &ProfileResult)| {
@@ -68,8 +90,6 @@ impl ConformancePage<'_> {
 
     fn header(&self, product: &str) -> Html {
         let Implementation { organization, url, contact, .. } = &self.file.implementation;
-        let of_profiles = self.file.profile_results.values().flat_map(|result| &result.partial);
-        let gaps: BTreeSet<&String> = of_profiles.chain(&self.file.run.partial).collect();
         html! {
             header {
                 p.brand { "ackproof conformance report" }
@@ -77,10 +97,10 @@ impl ConformancePage<'_> {
                 @for (name, result) in self.results() {
                     p.title { b { (result) } " " small { (escape_line(&name)) } }
                 }
-                @if let Some(durability) = self.assessment.describe_durability(self.report) {
-                    p { (durability) }
+                @for (step, report) in &self.file.durability {
+                    div { "Durability, " (step.to_string()) ": " (report.result.to_string()) }
                 }
-                @for gap in gaps { p.note { "Not complete: " (escape_line(gap)) } }
+                @for gap in self.file.gaps() { p.note { "Not complete: " (escape_line(gap)) } }
                 p.soft {
                     "Published by: " (escape_short(organization)) ". Contact: "
                     (escape_line(contact)) ". Product: " (escape_line(url))
@@ -117,9 +137,55 @@ impl ConformancePage<'_> {
         }
     }
 
+    fn durability(&self) -> Html {
+        let rows = html! {
+            @for (step, report) in &self.file.durability {
+                @let colour = match report.result {
+                    Survival::Survived => Outcome::Pass,
+                    Survival::SurvivedOnlyWithSyncing => Outcome::Known,
+                    Survival::Failed => Outcome::Fail,
+                    Survival::NotRun => Outcome::Unsupported,
+                };
+                tr {
+                    th scope="row" { (step.to_string()) }
+                    td {
+                        b class=(colour) { (report.result.to_string()) }
+                        @if let Some(detail) = report.detail() {
+                            small.special { (with_code(&escape_line(&detail))) }
+                        }
+                    }
+                    td {
+                        @for (index, cell) in self.report.cells.iter().enumerate() {
+                            @if report.cells.contains(&cell.id) { (self.scenario_link(index)) }
+                        }
+                    }
+                }
+            }
+        };
+        html! {
+            @if !self.file.durability.is_empty() {
+                (table("durability", "Durability", &["Failure", "Data", "Scenarios"], &rows))
+            }
+        }
+    }
+
+    fn known_defects(&self, feature: &str) -> Html {
+        html! {
+            @for defect in self.file.defects_of(feature) {
+                small.special {
+                    b { "Known " (defect.describe_harm()) " in " (escape_short(&defect.release)) }
+                    ": " (with_code(&escape_line(&defect.title))) " "
+                    @if is_url(&defect.source) {
+                        a href=(defect.source) rel="noreferrer" { (escape_short(&defect.id)) }
+                    }
+                }
+            }
+        }
+    }
+
     fn features(&self) -> Html {
         let meaning = |name: &str| match name {
-            DURABILITY => "Messages and acknowledgments survive a restart of the server.",
+            OTHER_FEATURES => "The basic functions, and features that this run does not test.",
             "share_group_dlq" => "The broker writes a share group's rejected records to a DLQ.",
             "share_group_limits" => "A share group can have its own delivery limit.",
             _ => CAPABILITIES.iter().find(|(one, _)| *one == name).map_or("", |(_, text)| text),
@@ -128,8 +194,16 @@ impl ConformancePage<'_> {
             @for (name, grounds) in &self.assessment.features {
                 tr {
                     th scope="row" { (escape_short(name)) }
-                    td { (with_code(meaning(name))) }
+                    td { (with_code(meaning(name))) (self.known_defects(name)) }
                     (self.result_cells(grounds))
+                }
+            }
+            @if !self.file.defects_of(OTHER_FEATURES).is_empty() {
+                tr {
+                    th scope="row" { (OTHER_FEATURES) }
+                    td colspan="3" {
+                        (meaning(OTHER_FEATURES)) (self.known_defects(OTHER_FEATURES))
+                    }
                 }
             }
         };
@@ -137,8 +211,10 @@ impl ConformancePage<'_> {
     }
 
     fn clauses(&self) -> Html {
+        let has_profile = !self.file.profile_results.is_empty();
+        let binding = CLAUSES.iter().filter(|(clause, _)| !(has_profile && is_advice(clause)));
         let (named, others): (Vec<&(&str, &str)>, Vec<_>) =
-            CLAUSES.iter().partition(|(clause, _)| self.assessment.clauses.contains_key(*clause));
+            binding.partition(|(clause, _)| self.assessment.clauses.contains_key(*clause));
         let headings = ["Clause", "Statement", "Result", "Scenarios"];
         html! {
             (table("clauses", "Clauses", &headings, &self.clause_rows(&named)))
@@ -181,14 +257,16 @@ impl ConformancePage<'_> {
         };
         html! {
             td { span class={ "badge " (colour) } { (serialized_name(&grounds.standing)) } }
-            td {
-                @for index in &grounds.cells {
-                    @let cell = &self.report.cells[*index];
-                    span.special {
-                        (badge(cell.outcome, "")) " "
-                        a href=(timeline(*index)) { (escape_short(&cell.scenario)) }
-                    }
-                }
+            td { @for index in &grounds.cells { (self.scenario_link(*index)) } }
+        }
+    }
+
+    fn scenario_link(&self, cell_index: usize) -> Html {
+        let cell = &self.report.cells[cell_index];
+        html! {
+            span.special {
+                (badge(cell.outcome, "")) " "
+                a href=(timeline(cell_index)) { (escape_short(&cell.scenario)) }
             }
         }
     }
@@ -218,7 +296,7 @@ impl ConformancePage<'_> {
                 }
                 @if has_cluster { p { (CLUSTER_NOTE) } }
                 p {
-                    "This page is not verified. To check the same results in " (CONFORMANCE_FILE)
+                    "To check this page and " (CONFORMANCE_FILE)
                     " against the evidence in this directory, run "
                     code { "ackproof verify " (CONFORMANCE_FILE) " --expect " (root_hash) }
                     "."

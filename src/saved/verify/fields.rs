@@ -27,7 +27,8 @@ pub(crate) const CONFORMANCE: ProseFields = ProseFields {
     sentences: &[
         "levels.*.failed|skipped|unsupported.*",
         "known.*.of|versions",
-        "profile_results.*.partial|unsupported|unsupported_features.*",
+        "profile_results.*.partial|unsupported|unsupported_features|untested_features.*",
+        "durability.*.reason",
     ],
     counts: "hazards.*",
 };

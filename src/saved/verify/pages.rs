@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::names::{OUTCOMES, Outcome};
-use crate::reports::html::conformance::CONFORMANCE_PAGE;
 use crate::reports::json::Document;
 use crate::reports::text::escape_line;
 use crate::reports::{HTML_FILE, JSON_FILE, JUNIT_FILE, SUMMARY_FILE, checksum, junit};
@@ -20,7 +19,7 @@ const NO_FAILURE_HEADLINES: [&str; 3] = ["no failures", "nothing broken", "NO RE
 /// Describes each page in `dir` that was edited. A missing page claims nothing.
 pub(crate) fn check(dir: &Path, report: &Document, revision: u32) -> Vec<String> {
     let mut problems = Vec::new();
-    for name in [JUNIT_FILE, SUMMARY_FILE, HTML_FILE, CONFORMANCE_PAGE] {
+    for name in [JUNIT_FILE, SUMMARY_FILE, HTML_FILE] {
         let path = dir.join(name);
         if path.symlink_metadata().is_err() {
             continue;
@@ -34,14 +33,22 @@ pub(crate) fn check(dir: &Path, report: &Document, revision: u32) -> Vec<String>
 }
 
 fn find_edit(name: &str, text: &str, report: &Document, revision: u32) -> Option<String> {
-    let problem = match checksum::matches(text, &report.run.root_hash) {
-        Some(true) => return None,
-        Some(false) => "it was changed, or belongs to another run: its checksum differs".to_owned(),
-        None if revision >= CHECKSUM_REVISION => "its checksum is missing".to_owned(),
+    let problem = match checksum_problem(text, &report.run.root_hash, revision) {
+        Some(problem) => problem.to_owned(),
+        None if checksum::matches(text, &report.run.root_hash).is_some() => return None,
         None if has_results_of(report, name, text) => return None,
         None => format!("it does not have the root hash and the results of {JSON_FILE}"),
     };
     Some(format!("{name}: {problem}"))
+}
+
+/// `None` if the checksum is right, or the page may be too old to have one.
+pub(crate) fn checksum_problem(text: &str, root_hash: &str, revision: u32) -> Option<&'static str> {
+    match checksum::matches(text, root_hash) {
+        Some(false) => Some("it was changed, or belongs to another run: its checksum differs"),
+        None if revision >= CHECKSUM_REVISION => Some("its checksum is missing"),
+        _ => None,
+    }
 }
 
 /// Whether a page of revisions 1 to 7 agrees with the report.
@@ -49,10 +56,7 @@ fn has_results_of(report: &Document, name: &str, text: &str) -> bool {
     let has_same_results = match name {
         JUNIT_FILE => junit_agrees(text, report),
         SUMMARY_FILE => summary_agrees(text, report),
-        HTML_FILE => {
-            text.split_once("</title>").is_some_and(|(head, _)| headline_agrees(head, report))
-        }
-        _ => true,
+        _ => text.split_once("</title>").is_some_and(|(head, _)| headline_agrees(head, report)),
     };
     has_same_results && text.contains(&report.run.root_hash)
 }

@@ -4,6 +4,8 @@
 /// document.
 const TABLE: &str = include_str!("clause-sources.tsv");
 
+const ADVICE: &str = "Advice for the application";
+
 #[derive(Debug, Default)]
 pub(crate) struct Origin {
     /// Such as `Guarantee of the broker`.
@@ -17,6 +19,11 @@ pub(crate) struct Document {
     pub(crate) url: &'static str,
 }
 
+/// Whether the clause binds neither a broker nor a client library.
+pub(crate) fn is_advice(clause: &str) -> bool {
+    origin_of(clause).kind == ADVICE
+}
+
 pub(crate) fn origin_of(clause: &str) -> Origin {
     let mut origin = Origin::default();
     for row in TABLE.lines().skip(1) {
@@ -27,7 +34,7 @@ pub(crate) fn origin_of(clause: &str) -> Origin {
         origin.kind = match columns.next() {
             Some("broker") => "Guarantee of the broker",
             Some("client") => "Duty of the client",
-            Some("application") => "Advice for the application",
+            Some("application") => ADVICE,
             _ => "",
         };
         let document = columns.next().zip(columns.next());

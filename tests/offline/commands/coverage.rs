@@ -30,12 +30,12 @@ fn best_result(dir: &TempDir) -> LevelResult {
     let document =
         conformance_results(dir.path(), &report, serde_saphyr::from_str(IMPLEMENTATION).unwrap())
             .unwrap();
-    document.levels[&Level::Core].result
+    document.levels[&Level::Core].result.unwrap()
 }
 
 /// A conformance document with only the sections that the first release wrote.
 fn without_coverage(text: &str) -> String {
-    text.split_once("coverage:").unwrap().0.to_owned()
+    text.split_once("coverage:").unwrap().0.replacen("version: 2\n", "version: 1\n", 1)
 }
 
 fn set_revision(dir: &TempDir, revision: u32) {

@@ -145,7 +145,7 @@ fn the_conformance_page_names_the_failure_and_keeps_a_vendors_text_as_text() {
         "&lt;img src=x&gt; 1.2.0</h1>",
         "What failed",
         "index.html#c0",
-        "Durability was not tested",
+        "Durability, process crash: not run",
     ] {
         assert!(page.contains(expected), "{expected} is missing in {page}");
     }

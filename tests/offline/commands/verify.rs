@@ -221,6 +221,41 @@ fn any_edit_of_a_page_is_detected_in_its_directory() {
     }
 }
 
+/// A fixture has the version of the first release.
+#[test]
+fn a_conformance_page_with_a_new_checksum_must_still_agree_with_its_document() {
+    let of_this_release = without_engine(&["run", "suites", "--quiet"]).out_dir;
+    let of_older_release = judged_run(failing_fixture(), 1);
+    for (dir, from, to, code) in [
+        (&of_this_release, "<h1", "<p>Certified</p><h1", 1),
+        (&of_older_release, "<h1", "<p>Another renderer</p><h1", 0),
+        (&of_older_release, "<b>failure</b>", "<b>success</b>", 1),
+        (&of_older_release, ">untested</span>", ">passed</span>", 1),
+    ] {
+        report_conformance(dir, IMPLEMENTATION).expect_exit_code(0);
+        let [document, path] = ["conformance.yaml", "conformance.html"].map(|f| dir.path().join(f));
+        let verify_document = || run(&["verify", document.to_str().unwrap()]);
+        verify_document().expect_exit_code(0);
+        let original = fs::read_to_string(&path).unwrap();
+        let (page, _) = original.rsplit_once("\n<!-- ackproof checksum ").unwrap();
+        let page = page.replacen(from, to, 1);
+        let checksum = sha256_of(format!("{}\n{page}", root_hash(dir)).as_bytes());
+        fs::write(&path, format!("{page}\n<!-- ackproof checksum {checksum} -->\n")).unwrap();
+        verify_document().expect_exit_code(code);
+    }
+}
+
+#[test]
+fn a_conformance_document_that_lacks_a_newer_defect_verifies() {
+    let dir = judged_run(failing_fixture(), 1);
+    report_conformance(&dir, IMPLEMENTATION).expect_exit_code(0);
+    let path = dir.path().join("conformance.yaml");
+    let text = fs::read_to_string(&path).unwrap();
+    fs::write(&path, text.split_once("known_defects:").unwrap().0).unwrap();
+    let output = run(&["verify", path.to_str().unwrap()]);
+    assert!(output.expect_exit_code(0).stderr.contains("does not list these known defects"));
+}
+
 /// Lowering the revision makes a run look as it does to a later release.
 #[test]
 fn the_digest_of_a_run_or_a_merge_shows_an_edit_in_a_later_release() {

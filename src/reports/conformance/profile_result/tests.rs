@@ -10,15 +10,20 @@ use crate::plan::external::{BrokerSettings, restrict};
 use crate::plan::fingerprint::Fingerprints;
 use crate::plan::{Plan, Request};
 use crate::reports::conformance::coverage::Coverage;
-use crate::reports::conformance::standings::{Assessment, DURABILITY, Standing, Standings};
+use crate::reports::conformance::file::comparison_table;
+use crate::reports::conformance::standings::{Assessment, Standing, Standings};
+use crate::reports::conformance::{Conformance, Implementation};
 use crate::suite::definition::manifest::MissingCapability;
 use crate::verdict::{self, REVISION, RunRecord, ServerRun};
 
 const MANDATORY: &str = "at-least-once/ack-lost";
 const OPTIONAL: &str = "share-groups/lock-expires";
+/// The reference of a manifest's `lacks` entry, and that of any other gap.
+const SOURCE: &str = "https://example.org";
+const MANUAL: &str = "docs/page.md";
 
 /// A report in which every supported cell passed.
-fn passing_report(plan: &Plan) -> RunReport {
+pub(crate) fn passing_report(plan: &Plan) -> RunReport {
     let run: RunRecord = serde_json::from_value(json!({
         "version": 3, "id": "run", "started": "2026-01-01T00:00:00Z", "ackproof": "0.1.0",
         "command": ["ackproof", "run"], "duration_ms": 0, "cancelled": false, "strict": false,
@@ -32,6 +37,14 @@ fn passing_report(plan: &Plan) -> RunReport {
         cell.outcome = Outcome::Pass;
     }
     report
+}
+
+pub(crate) fn file_of(plan: &Plan, report: &RunReport) -> Conformance {
+    let implementation: Implementation = serde_json::from_value(json!({
+        "organization": "a", "project": "b", "url": "https://c", "version": "1", "contact": "d",
+    }))
+    .unwrap();
+    Conformance::from_report(report, &[plan], "", REVISION, implementation)
 }
 
 /// The result of the plan's only client or broker, after an edit of its passing report.
@@ -48,44 +61,77 @@ fn cell_mut<'a>(report: &'a mut RunReport, scenario: &str) -> &'a mut CellReport
     report.cells.iter_mut().find(|cell| cell.scenario == scenario).unwrap()
 }
 
-fn result_with_gap(plan: &Plan, scenario: &str, capability: &str) -> ProfileResult {
+fn result_with_gap(plan: &Plan, scenario: &str, capability: &str, url: &str) -> ProfileResult {
     result_after(plan, |report| {
         let cell = cell_mut(report, scenario);
         cell.outcome = Outcome::Unsupported;
         cell.unsupported = Some(MissingCapability {
             capability: capability.to_owned(),
             reason: "an example".to_owned(),
-            url: String::new(),
+            url: url.to_owned(),
         });
     })
 }
 
 #[test]
-fn a_client_succeeds_without_the_features_that_it_declares_missing() {
-    let result = result_after(&plan(&request("kafka.client", &["node"])), |_| {});
-    assert_eq!(result.result, LevelResult::Success, "{result:?}");
-    assert_eq!(Vec::from_iter(&result.supported_features), ["auto_commit", "idempotent_producer"]);
-    let unsupported = Vec::from_iter(result.unsupported_features.keys());
-    assert_eq!(
-        unsupported,
-        ["consumer_protocol", "max_poll_interval", "share_groups", "transactions"]
-    );
+fn only_a_lacks_entry_makes_a_feature_absent() {
+    for is_declared in [true, false] {
+        let mut request = request("kafka.client", &["java"]);
+        for client in request.manifests.iter_mut().flat_map(|one| one.clients.values_mut()) {
+            client.capabilities.retain(|name| name != "transactions");
+            client.lacks.extend(is_declared.then(|| MissingCapability {
+                capability: "transactions".to_owned(),
+                reason: "an example".to_owned(),
+                url: SOURCE.to_owned(),
+            }));
+        }
+        let plan = plan(&request);
+        let result = result_after(&plan, |_| {});
+        let standings = standings_after(&plan, |_| {});
+        let expected = if is_declared {
+            (LevelResult::Success, Standing::Absent)
+        } else {
+            (LevelResult::Partial, Standing::Untested)
+        };
+        assert_eq!((result.result, standings.features["transactions"]), expected);
+        assert_eq!(result.unsupported_features.contains_key("transactions"), is_declared);
+        assert_eq!(result.untested_features.contains_key("transactions"), !is_declared);
+        assert_eq!(standings.features["max_poll_interval"], Standing::Passed);
+    }
 }
 
 #[test]
 fn a_client_may_lack_only_a_feature_of_the_official_scenario() {
     let plan = plan(&request("kafka.client", &["java"]));
-    for (scenario, capability, expected) in [
-        (OPTIONAL, "share_groups", LevelResult::Success),
-        (OPTIONAL, "transactions", LevelResult::Partial),
-        (OPTIONAL, "broker control", LevelResult::Partial),
-        (MANDATORY, "share_groups", LevelResult::Partial),
-        (MANDATORY, "manual_commit", LevelResult::Partial),
+    for (scenario, capability, url, expected) in [
+        (OPTIONAL, "share_groups", SOURCE, LevelResult::Success),
+        // The broker is too old, which says nothing about the client.
+        (OPTIONAL, "share_groups", MANUAL, LevelResult::Partial),
+        (OPTIONAL, "transactions", SOURCE, LevelResult::Partial),
+        (OPTIONAL, "broker control", MANUAL, LevelResult::Partial),
+        (MANDATORY, "share_groups", SOURCE, LevelResult::Partial),
+        (MANDATORY, "manual_commit", SOURCE, LevelResult::Partial),
     ] {
-        let result = result_with_gap(&plan, scenario, capability);
+        let result = result_with_gap(&plan, scenario, capability, url);
         assert_eq!(result.result, expected, "{scenario} without {capability}");
-        assert!(!result.supported_features.contains(capability));
+        assert_eq!(result.unsupported_features.contains_key(capability), url == SOURCE);
     }
+}
+
+#[test]
+fn a_profile_has_one_result_and_no_clause_of_the_application() {
+    let plan = plan(&request("kafka.client", &["java"]));
+    let mut report = passing_report(&plan);
+    cell_mut(&mut report, OPTIONAL).outcome = Outcome::Inconclusive;
+    cell_mut(&mut report, MANDATORY).outcome = Outcome::Known;
+    let file = file_of(&plan, &report);
+    assert!(file.levels.values().all(|level| level.result.is_none()));
+    assert!(file.durability.is_empty());
+    assert!(file.clauses.contains("SUB-1") && !file.clauses.contains("ACK-4"));
+    let table = comparison_table(&[file]);
+    assert!(table.contains("| clause SUB-1 |") && !table.contains("clause ACK-4"), "{table}");
+    assert!(table.contains(&format!("| {OPTIONAL} | inconclusive |")), "{table}");
+    assert!(table.contains(&format!("| {MANDATORY} | known |")), "{table}");
 }
 
 #[test]
@@ -135,10 +181,12 @@ fn a_client_must_publish_its_own_messages() {
 fn a_broker_may_be_unable_to_run_only_extended_scenarios() {
     let plan = plan(&request("kafka.broker", &["java", "rust"]));
     assert_eq!(result_after(&plan, |_| {}).result, LevelResult::Success);
-    let result = result_with_gap(&plan, "at-least-once/broker-killed", "broker control");
-    assert_eq!(result.result, LevelResult::Success);
-    assert_eq!(result.unsupported_features["broker control"], "an example");
-    assert_eq!(result_with_gap(&plan, MANDATORY, "broker control").result, LevelResult::Partial);
+    for control in ["broker control", "power control"] {
+        let result = result_with_gap(&plan, "at-least-once/broker-killed", control, MANUAL);
+        assert_eq!(result.result, LevelResult::Success);
+        assert!(result.unsupported_features.is_empty(), "{result:?}");
+        assert_eq!(result_with_gap(&plan, MANDATORY, control, MANUAL).result, LevelResult::Partial);
+    }
 }
 
 #[test]
@@ -184,8 +232,9 @@ fn a_feature_that_cannot_be_tested_on_a_cluster_is_listed() {
     let local = plan(&request("kafka.broker", &["java", "rust"]));
     let plan = restrict(local, "cluster.yaml", BrokerKind::Kafka, &BrokerSettings::default());
     let result = result_after(&plan, |_| {});
-    assert!(result.unsupported_features.contains_key("share_group_dlq"), "{result:?}");
-    assert!(!result.unsupported_features.contains_key("transactions"), "{result:?}");
+    assert!(result.untested_features.contains_key("share_group_dlq"), "{result:?}");
+    assert!(!result.untested_features.contains_key("transactions"), "{result:?}");
+    assert!(result.unsupported_features.is_empty(), "{result:?}");
 }
 
 fn standings_after(plan: &Plan, edit: impl FnOnce(&mut RunReport)) -> Standings {
@@ -197,8 +246,9 @@ fn standings_after(plan: &Plan, edit: impl FnOnce(&mut RunReport)) -> Standings 
 
 #[test]
 fn a_feature_and_a_clause_are_only_as_good_as_their_worst_cell() {
-    let plan = plan(&request("kafka.broker", &["java", "rust"]));
-    let cell = plan.cells.iter().find(|cell| cell.scenario == OPTIONAL).unwrap();
+    let mut plan = plan(&request("kafka.broker", &["java", "rust"]));
+    let cell = plan.cells.iter_mut().find(|cell| cell.scenario == OPTIONAL).unwrap();
+    cell.clauses.push("SUB-1".to_owned());
     for (outcome, expected) in [
         (Outcome::Pass, Standing::Passed),
         (Outcome::Fail, Standing::Failed),
@@ -208,7 +258,7 @@ fn a_feature_and_a_clause_are_only_as_good_as_their_worst_cell() {
         let standings =
             standings_after(&plan, |report| cell_mut(report, OPTIONAL).outcome = outcome);
         assert_eq!(standings.features["share_groups"], expected, "{outcome}");
-        assert_eq!(standings.clauses[&cell.clauses[0]], expected, "{outcome}");
+        assert_eq!(standings.clauses["SUB-1"], expected, "{outcome}");
         assert_eq!(standings.features["transactions"], Standing::Passed);
     }
 }
@@ -242,24 +292,4 @@ fn a_feature_with_a_changed_scenario_has_not_passed() {
     let standings = Assessment::of(&report, &unofficial, REVISION).standings();
     assert_eq!(standings.features["share_groups"], Standing::Untested);
     assert_eq!(standings.features["transactions"], Standing::Passed);
-}
-
-#[test]
-fn the_durability_of_a_cluster_is_tested_only_with_its_commands() {
-    for (can_restart, expected) in [(false, Standing::Untested), (true, Standing::Passed)] {
-        let mut settings = BrokerSettings::default();
-        settings.can_restart = can_restart;
-        let local = plan(&request("kafka.broker", &["java", "rust"]));
-        let plan = restrict(local, "cluster.yaml", BrokerKind::Kafka, &settings);
-        let standings = standings_after(&plan, |report| {
-            let restart = json!({
-                "id": "crash", "kind": "restart", "trigger": "", "target": "broker",
-                "landed": true, "receipt": "", "healed": true,
-            });
-            cell_mut(report, "at-least-once/broker-killed").faults =
-                vec![serde_json::from_value(restart).unwrap()];
-        });
-        assert_eq!(standings.features[DURABILITY], expected);
-        assert_eq!(standings.features["share_groups"], Standing::Passed);
-    }
 }
