@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::checks::spec::FaultSpec;
 use crate::checks::spec::cut::ServerRole;
-use crate::checks::spec::restart::{RestartSpec, Takedown};
+use crate::checks::spec::restart::{RestartSpec, RestartTarget, Takedown};
 
 /// A failure that a broker's data can survive, mildest first.
 #[derive(
@@ -47,11 +47,13 @@ impl DurabilityStep {
         if restart.target.server() != ServerRole::Broker {
             return None;
         }
+        let hits_all =
+            restart.target == RestartTarget::AllNodes || restart.count.unwrap_or(1) >= nodes;
         match restart.how {
             Takedown::Killed if nodes == 1 => Some(Self::ProcessCrash),
             Takedown::Killed => Some(Self::NodeLoss),
-            Takedown::PowerLoss if restart.count.unwrap_or(1) < nodes => Some(Self::PowerOfOneNode),
-            Takedown::PowerLoss => Some(Self::PowerOfAllNodes),
+            Takedown::PowerLoss if hits_all => Some(Self::PowerOfAllNodes),
+            Takedown::PowerLoss => Some(Self::PowerOfOneNode),
             Takedown::Stopped | Takedown::Paused | Takedown::Isolated => None,
         }
     }
@@ -89,6 +91,7 @@ mod tests {
             ("database", "power_loss", 1, 1, false, None),
             ("broker", "power_loss", 2, 3, false, Some(PowerOfOneNode)),
             ("broker", "power_loss", 3, 3, true, Some(PowerOfAllNodes)),
+            ("all_nodes", "power_loss", 1, 2, false, Some(PowerOfAllNodes)),
             ("broker", "power_loss", 1, 1, false, Some(PowerOfAllNodes)),
         ] {
             let restart = json!({
