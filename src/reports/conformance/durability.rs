@@ -90,7 +90,11 @@ pub(super) fn judge(
         let Some(step) = step else { continue };
         let settings = unit.and_then(|unit| unit.topology.server.get(&unit.broker));
         let settings = settings.into_iter().flatten();
-        let settings = settings.map(|(name, value)| format!("{name}={value}")).collect();
+        let settings = BTreeSet::from_iter(settings.map(|(name, value)| format!("{name}={value}")));
+        // A hazard with settings of its own says nothing about the default ones.
+        if is_hazard && !settings.is_empty() {
+            continue;
+        }
         let step_cell = StepCell { report: cell, is_hazard, is_official, settings };
         cells_by_step.entry(step).or_default().push(step_cell);
     }
@@ -150,7 +154,6 @@ impl StepReport {
         let mut settings = BTreeSet::new();
         if step.is_power_loss() && !defaults_suffice {
             settings.extend(survivors.iter().flat_map(|cell| cell.settings.iter().cloned()));
-            settings.retain(|setting| losers.iter().all(|cell| !cell.settings.contains(setting)));
         }
         Self { result, settings, ..failed }
     }
@@ -244,14 +247,14 @@ mod tests {
         ] {
             let hazard = CellReport { hazard_outcome: Some(default), ..template.clone() };
             let safe = synced.map(|outcome| CellReport { outcome, ..template.clone() });
-            let cell = |report, is_hazard, setting: &str| StepCell {
+            let cell = |report, is_hazard: bool| StepCell {
                 report,
                 is_hazard,
                 is_official: true,
-                settings: BTreeSet::from(["timer=1".to_owned(), setting.to_owned()]),
+                settings: BTreeSet::from_iter((!is_hazard).then(|| "sync=on".to_owned())),
             };
-            let mut cells = vec![cell(&hazard, true, "timer=1")];
-            cells.extend(safe.as_ref().map(|report| cell(report, false, "sync=on")));
+            let mut cells = vec![cell(&hazard, true)];
+            cells.extend(safe.as_ref().map(|report| cell(report, false)));
             let step = StepReport::new(DurabilityStep::PowerOfAllNodes, &cells, is_complete);
             let without_reason = StepReport { reason: None, ..step };
             assert_eq!(without_reason.to_string(), expected, "{default:?}, {synced:?}");
