@@ -16,7 +16,11 @@ mod listing;
 
 const WORKER_SOURCES: &str = "fixtures/workers/rust/src";
 const RELAY_SOURCE: &str = "src/host/process/relay/program.rs";
-const RELAY_MODULE: &str = "src/host/process/network/seccomp.rs";
+const RELAY_PARTS: [&str; 3] = [
+    "src/host/process/network/seccomp.rs",
+    "src/host/process/relay/disk.rs",
+    "fixtures/embedded/disk/ext4.blocks",
+];
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=ci/cargo/build.rs");
@@ -50,7 +54,9 @@ fn main() -> io::Result<()> {
 /// Without a static C library it leaves an empty file, because only containers need the relay.
 fn compile_relay(executable: &Path) -> io::Result<()> {
     println!("cargo::rerun-if-changed={RELAY_SOURCE}");
-    println!("cargo::rerun-if-changed={RELAY_MODULE}");
+    for part in RELAY_PARTS {
+        println!("cargo::rerun-if-changed={part}");
+    }
     let mut rustc = Command::new(env::var_os("RUSTC").expect("cargo sets RUSTC"));
     rustc.arg("--target").arg(env::var_os("TARGET").expect("cargo sets TARGET"));
     rustc.args(["--edition=2024", "-Copt-level=s", "-Cpanic=abort", "-Cstrip=symbols"]);

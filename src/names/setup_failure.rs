@@ -15,6 +15,8 @@ pub enum SetupFailure {
     TransactionDenied,
     /// A server exited with an error that names one of its settings.
     RejectedSetting,
+    /// The engine cannot provide a disk that loses power.
+    NoPowerControl,
 }
 
 impl SetupFailure {

@@ -17,7 +17,7 @@ use crate::suite::validation::unsupported::first_unsupported_feature;
 const DELIVERY_CLAUSES: &[&str] = &[
     "PRD-2", "PRD-3", "PRO-1", "PRO-2", "SUB-1", "SUB-2", "SUB-4", "ACK-1", "ACK-2", "ACK-3",
     "ACK-6", "LIFE-1", "LIFE-2", "RTY-2", "RTY-3", "DLQ-1", "CON-4", "CON-5", "CON-7", "DLT-1",
-    "DLT-2",
+    "DLT-2", "PWR-1", "PWR-2",
 ];
 /// Clauses that depend on the client alone.
 const CLIENT_CLAUSES: &[&str] = &["PRD-1", "LIFE-3", "RTY-4", "DLQ-2", "DLQ-3"];
@@ -68,12 +68,14 @@ impl ConformanceProfile {
     pub(super) fn includes(self, scenario: &LoadedScenario<'_>) -> bool {
         let spec = scenario.spec;
         let restarts_broker = restarts(spec, self.broker.into());
+        let cuts_power = spec.faults.iter().any(|fault| fault.value.cuts_power(self.broker.into()));
         let has_level = match spec.level {
             Level::Core => true,
             Level::Extended => {
                 restarts_broker || !optional_features(scenario, self.broker).is_empty()
             }
-            Level::Informational => false,
+            // Only so that no other profile cuts the power of all nodes unasked.
+            Level::Informational => cuts_power,
         };
         let covers =
             |clauses: &[&str]| spec.clauses.iter().any(|id| clauses.contains(&id.value.as_str()));
@@ -92,8 +94,11 @@ impl ConformanceProfile {
             && tests_implementation
             && needs_only_basic_workers(spec)
             && !changes_environment(spec, self.broker)
-            // A server that conforms need not consist of Apache Pulsar's roles.
-            && !(self.broker == BrokerKind::Pulsar && spec.topology.nodes > 1)
+            // A server that conforms need not consist of Apache Pulsar's roles. So a cluster is used
+            // only to show that data survives its nodes.
+            && (self.broker == BrokerKind::Kafka
+                || spec.topology.nodes == 1
+                || covers(&["PRO-1", "PWR-1", "PWR-2"]))
     }
 }
 

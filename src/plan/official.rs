@@ -29,6 +29,8 @@ pub(crate) type ProfileScenarios = BTreeMap<&'static str, BTreeSet<&'static str>
 /// `name profile feature,feature` and `name durability step`.
 #[derive(Debug, Clone)]
 pub(crate) struct OfficialSet {
+    /// The version of the delivery contract.
+    pub(crate) contract: u32,
     entries: BTreeMap<&'static str, Entry>,
     profiles: BTreeMap<&'static str, ProfileScenarios>,
     /// The scenarios of the brokers' profiles that test durability. A plan does not have the
@@ -83,6 +85,7 @@ impl OfficialSet {
         let mut entries: BTreeMap<&'static str, Entry> = BTreeMap::new();
         let mut profiles: BTreeMap<&'static str, ProfileScenarios> = BTreeMap::new();
         let mut durability_steps = BTreeMap::new();
+        let mut contract = 1;
         for (mut revisions, line) in rows() {
             if !revisions.any(|listed| listed == revision) {
                 continue;
@@ -99,9 +102,11 @@ impl OfficialSet {
             } else if let [name, profile, features] = columns[..] {
                 let features = features.split(',').filter(|feature| *feature != NO_FEATURES);
                 profiles.entry(profile).or_default().insert(name, features.collect());
+            } else if let ["contract", version] = columns[..] {
+                contract = version.parse().unwrap_or(contract);
             }
         }
-        Self { entries, profiles, durability_steps }
+        Self { contract, entries, profiles, durability_steps }
     }
 
     /// `None` if the set is older than the profile.

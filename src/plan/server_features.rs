@@ -7,6 +7,7 @@ use crate::suite::definition::manifest::MissingCapability;
 use crate::suite::definition::server_pin;
 use crate::suite::definition::share_group::{DELIVERY_LIMIT, DLQ_TOPIC};
 use crate::suite::definition::version_range::{RangeCoverage, VersionRange};
+use crate::suite::definition::vocabulary::ELIGIBLE_LEADERS;
 
 struct Feature {
     name: &'static str,
@@ -39,6 +40,15 @@ const FEATURES: &[Feature] = &[
         broker: BrokerKind::Kafka,
         since: "4.2",
         is_used: |variant| variant.topology.has_share_group() && !enables_preview(variant),
+    },
+    Feature {
+        name: "eligible_leader_replicas",
+        broker: BrokerKind::Kafka,
+        since: "4.1",
+        is_used: |variant| {
+            let settings = variant.topology.server.get(&BrokerKind::Kafka);
+            settings.and_then(|all| all.get(ELIGIBLE_LEADERS)).is_some_and(|level| level != "0")
+        },
     },
     Feature {
         name: "consumer_protocol",

@@ -30,6 +30,8 @@ pub struct ServerKey {
     pub nodes: u32,
     /// The version that the server is upgraded to, on the same data.
     pub then: Option<String>,
+    /// Whether a fault cuts its power, so that it needs a special disk and upstream's syncing.
+    pub(crate) loses_power: bool,
     /// The images that replace the default ones, by pin.
     pub(crate) images: BTreeMap<String, ServerImage>,
     /// What each version takes from the user's configuration files, by pin.
@@ -51,6 +53,8 @@ struct SavedKey {
     nodes: u32,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     then: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    loses_power: bool,
 }
 
 impl ServerKey {
@@ -62,6 +66,7 @@ impl ServerKey {
             settings: BTreeMap::new(),
             nodes: 1,
             then: None,
+            loses_power: false,
             images: BTreeMap::new(),
             configs: BTreeMap::new(),
             cluster_file: None,
@@ -86,24 +91,24 @@ impl ServerKey {
 
 impl From<ServerKey> for SavedKey {
     fn from(key: ServerKey) -> Self {
-        let ServerKey { kind, pin, mut settings, nodes, then, images, configs, cluster_file } = key;
-        for (pin, image) in images {
+        let ServerKey { kind, pin, mut settings, nodes, then, loses_power, .. } = key;
+        for (pin, image) in key.images {
             settings.insert(format!("{IMAGE_PREFIX}{pin}"), json!(image).to_string());
         }
-        for (pin, config) in configs {
+        for (pin, config) in key.configs {
             settings.insert(format!("{CONFIG_PREFIX}{pin}"), json!(config).to_string());
         }
-        settings.extend(cluster_file.map(|file| (CLUSTER_FILE_ENTRY.to_owned(), file)));
-        Self { kind, pin, settings, nodes, then }
+        settings.extend(key.cluster_file.map(|file| (CLUSTER_FILE_ENTRY.to_owned(), file)));
+        Self { kind, pin, settings, nodes, then, loses_power }
     }
 }
 
 impl From<SavedKey> for ServerKey {
-    fn from(SavedKey { kind, pin, mut settings, nodes, then }: SavedKey) -> Self {
+    fn from(SavedKey { kind, pin, mut settings, nodes, then, loses_power }: SavedKey) -> Self {
         let images = take_entries(&mut settings, IMAGE_PREFIX);
         let configs = take_entries(&mut settings, CONFIG_PREFIX);
         let cluster_file = settings.remove(CLUSTER_FILE_ENTRY);
-        Self { kind, pin, settings, nodes, then, images, configs, cluster_file }
+        Self { kind, pin, settings, nodes, then, loses_power, images, configs, cluster_file }
     }
 }
 

@@ -114,7 +114,8 @@ pub(super) fn build_unit(
 
     let server_key = |kind, pin: &str, settings, nodes| {
         let then = target.upgrade_version(kind).cloned();
-        ServerKey { settings, nodes, then, ..ServerKey::new(kind, pin) }
+        let loses_power = variant.faults.iter().any(|fault| fault.cuts_power(kind));
+        ServerKey { settings, nodes, then, loses_power, ..ServerKey::new(kind, pin) }
     };
     let broker_settings = variant.topology.server.get(&broker).cloned().unwrap_or_default();
     let database_settings = variant.topology.database.clone();
@@ -155,7 +156,7 @@ pub(super) fn build_unit(
 
 /// Most faults affect only the unit's workers and topics, so most units can share their servers.
 fn lease_kind(server: &ServerKey, faults: &[FaultSpec]) -> LeaseKind {
-    if faults.iter().any(|fault| fault.changes_permanently(server.kind)) {
+    if server.loses_power || faults.iter().any(|fault| fault.changes_permanently(server.kind)) {
         LeaseKind::Own
     } else if server.nodes > 1 || faults.iter().any(|fault| fault.takes_down(server.kind)) {
         LeaseKind::Exclusive

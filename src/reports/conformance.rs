@@ -23,8 +23,8 @@ use crate::names::identity::CellId;
 use crate::names::{Level, Outcome, serialized_name};
 use crate::plan::conformance::ConformanceProfile;
 use crate::plan::fingerprint::Fingerprints;
+use crate::plan::official::OfficialSet;
 use crate::plan::{Plan, external};
-use crate::suite::definition::vocabulary::CONTRACT_VERSION;
 use crate::suite::reference::clause_sources::is_advice;
 use crate::verdict::command::shell_line;
 use crate::verdict::{CellReport, KnownReport, RateReport, RunReport};
@@ -215,7 +215,7 @@ impl Conformance {
                 partial: partial.clone(),
             },
             versions: tested_versions(report),
-            contract: CONTRACT_VERSION,
+            contract: OfficialSet::for_run(&run.suite_hash, revision).contract,
             clauses: passed.flat_map(|cell| cell.clauses.iter().cloned()).collect(),
             levels: cells_by_level
                 .into_iter()

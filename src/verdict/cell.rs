@@ -11,16 +11,18 @@ use super::pass_rate::Repetitions;
 use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
 use super::validity::EvidenceProblem;
 use super::{
-    CellReport, ControlReport, EventAnomalies, ExpectationReport, HistoryRef, RateReport,
-    RunRecord, chaos, fault_free, questions, server_config, server_versions, state, sweep_coverage,
+    CellReport, ControlReport, EventAnomalies, ExpectationReport, HazardOutcome, HistoryRef,
+    RateReport, RunRecord, chaos, fault_free, questions, server_config, server_versions, state,
+    sweep_coverage,
 };
-use crate::checks::{Finding, format_count};
+use crate::checks::{Finding, FindingResult, format_count};
 use crate::evidence::History;
 use crate::evidence::event::AttestedComponent;
 use crate::names::identity::UnitId;
 use crate::names::setup_failure::SetupFailure;
 use crate::names::{Cause, EvidenceSource, Outcome, ServerKind};
 use crate::plan::{Cell, ClientPin, Expectation};
+use crate::suite::definition::manifest::MissingCapability;
 
 /// The longest event list in the report of a cell with a large workload.
 const MAX_LISTED_EVENTS: usize = 1000;
@@ -86,8 +88,14 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
     let known = KnownIssues::for_cell(cell, subject, run);
     let obstacle = incomplete_sweep(cell, units).or(control_problem);
     let obstacle = obstacle.or_else(|| questions::obstacle(cell, units));
-    let mut verdict = decide(cell, units, obstacle, &known, &details.anomalies)
-        .unwrap_or_else(Verdict::inconclusive);
+    let unsupported = cell.unsupported.clone().or_else(|| missing_power_control(subject?));
+    let mut verdict = match &unsupported {
+        Some(MissingCapability { capability, reason, .. }) => {
+            Verdict::new(Outcome::Unsupported, format!("requires {capability}: {reason}"))
+        }
+        None => decide(cell, units, obstacle, &known, &details.anomalies)
+            .unwrap_or_else(Verdict::inconclusive),
+    };
     let setup_failure = verdict.setup_failure;
     let notes = CellNotes { setup_failure, ..CellNotes::of(cell, units, verdict.outcome) };
     if let Some(subject) = subject
@@ -99,6 +107,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
     verdict.reason += &notes.refusals.to_clause();
     let rate = known.as_ref().ok().and_then(|known| repetitions.report(&known.excused_checks()));
     let rate = rate.filter(|_| fault_free_failure.is_none());
+    let cuts_power = subject.is_some_and(|subject| subject.unit.server.loses_power);
     let subject_runs = cell.subject_ids().filter_map(|id| run.units.get(id));
     let waits = subject.iter().flat_map(|subject| &subject.unit.waits);
     CellReport {
@@ -124,9 +133,17 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         outcome: verdict.outcome,
         cause: verdict.cause,
         reason: verdict.reason,
+        hazard_outcome: (cell.hazard && cuts_power && verdict.outcome == Outcome::Pass).then(
+            || {
+                if verdict.expected_loss.is_some() {
+                    HazardOutcome::Occurred
+                } else {
+                    HazardOutcome::Prevented
+                }
+            },
+        ),
         hazard_shown: verdict.expected_loss,
-        hazard_outcome: None,
-        unsupported: cell.unsupported.clone(),
+        unsupported,
         anomalies: details.anomalies,
         duration_ms: subject_runs.map(|unit| unit.duration_ms).fold(0, u64::saturating_add),
         counts: details.counts,
@@ -145,6 +162,16 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         reproduce: rerun_command(cell, run),
         notes,
     }
+}
+
+/// Only the boot of a server shows whether the engine can cut its power.
+fn missing_power_control(subject: &JudgedUnit<'_>) -> Option<MissingCapability> {
+    let problem = subject.invalidating_problem()?;
+    (problem.setup_failure == Some(SetupFailure::NoPowerControl)).then(|| MissingCapability {
+        capability: String::from("power control"),
+        reason: problem.reason.clone(),
+        url: String::from("docs/suites/power-loss.md"),
+    })
 }
 
 /// The subject's findings, and then one notice of each kind from it and its fault-free runs.
@@ -191,10 +218,6 @@ fn decide(
     known: &Result<KnownIssues, EvidenceProblem>,
     anomalies: &EventAnomalies,
 ) -> Result<Verdict, EvidenceProblem> {
-    if let Some(lack) = &cell.unsupported {
-        let reason = format!("requires {}: {}", lack.capability, lack.reason);
-        return Ok(Verdict::new(Outcome::Unsupported, reason));
-    }
     let fault_free_failure = || fault_free::failed_run(cell, units).map(|(_, reason)| reason);
     if let Some(reason) =
         server_versions::needs_new_version(cell, units).or_else(fault_free_failure)
@@ -215,12 +238,14 @@ fn decide(
         return Err(problem);
     }
     let known = known.as_ref().map_err(Clone::clone)?;
-    let prevented = server_config::prevented_losses(cell, subject);
+    let mut prevented = server_config::unmet_losses(cell, subject);
     let mut excused = known.excused_checks();
     excused.extend(prevented.iter().map(|finding| finding.check.as_str()));
+    prevented.retain(|finding| !server_config::shows_loss(subject, finding));
     match repetitions.status(&excused) {
         UnitStatus::Failed(reason) => {
-            return Ok(Verdict::new(Outcome::Fail, format!("{reason}{}", known.failure_notes())));
+            let notes = known.failure_notes() + &server_config::advice(cell);
+            return Ok(Verdict::new(Outcome::Fail, format!("{reason}{notes}")));
         }
         UnitStatus::Invalid(problem) | UnitStatus::Inconclusive(problem) => return Err(problem),
         UnitStatus::Passed => {}
@@ -326,8 +351,9 @@ fn pass_verdict(cell: &Cell, subject: &JudgedUnit<'_>, anomalies: &EventAnomalie
     }
     let mut verdict = Verdict::new(Outcome::Pass, reason);
     if cell.hazard {
-        // All checks passed, so the events that they name are the expected losses.
-        let named_by_checks = subject.findings.iter().flat_map(|finding| &finding.events);
+        // The events that a passed check names are the expected losses.
+        let held = subject.findings.iter().filter(|one| one.result == FindingResult::Holds);
+        let named_by_checks = held.flat_map(|finding| &finding.events);
         let lost: BTreeSet<&String> = named_by_checks.chain(&anomalies.lost).collect();
         if lost.is_empty() {
             let reason = "the expected loss was not observed: no event was lost or deleted";

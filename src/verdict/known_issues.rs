@@ -184,12 +184,14 @@ fn status(
     };
     let findings = subject.findings.iter().filter(|finding| finding.check == issue.check);
     let has_result = |result| findings.clone().any(|finding| finding.result == result);
-    let (if_present, if_absent) = if server_config::shows_forbidden_loss(cell, &issue.check) {
-        (FindingResult::Holds, FindingResult::Violated)
+    let (is_present, if_absent) = if server_config::shows_forbidden_loss(cell, &issue.check) {
+        let shows_loss =
+            findings.clone().any(|finding| server_config::shows_loss(subject, finding));
+        (shows_loss, FindingResult::Violated)
     } else {
-        (FindingResult::Violated, FindingResult::Holds)
+        (has_result(FindingResult::Violated), FindingResult::Holds)
     };
-    if has_result(if_present) {
+    if is_present {
         match issue.expires {
             None => KnownStatus::Unaccepted,
             Some(last_day) if run_date > last_day => KnownStatus::Expired,

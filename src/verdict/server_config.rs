@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::unit::{JudgedUnit, JudgedUnits};
-use crate::checks::{Finding, FindingResult};
+use crate::checks::{Finding, FindingResult, format_ids};
 use crate::evidence::event::Event;
 use crate::plan::Cell;
 use crate::plan::server_config::ServerConfig;
@@ -62,6 +62,15 @@ pub(super) fn shows_forbidden_loss(cell: &Cell, check: &str) -> bool {
     !cell.prevented_by.is_empty() && EXPECTING_LOSS.contains(&check)
 }
 
+/// Whether a check of a hazard has found any of its loss. After a loss of power, that can be a part.
+pub(super) fn shows_loss(subject: &JudgedUnit<'_>, finding: &Finding) -> bool {
+    let is_partial = finding.result == FindingResult::Violated
+        && finding.check == "lost"
+        && !subject.details.anomalies.lost.is_empty();
+    EXPECTING_LOSS.contains(&finding.check.as_str())
+        && (finding.result == FindingResult::Holds || is_partial)
+}
+
 /// The reason for a failure, if the user's settings have lost events and no entry accepts that.
 pub(super) fn unaccepted_loss(
     cell: &Cell,
@@ -69,24 +78,38 @@ pub(super) fn unaccepted_loss(
     accepted_checks: &BTreeSet<&str>,
 ) -> Option<String> {
     let loss = subject.findings.iter().find(|finding| {
-        finding.result == FindingResult::Holds
+        shows_loss(subject, finding)
             && shows_forbidden_loss(cell, &finding.check)
             && !accepted_checks.contains(finding.check.as_str())
     })?;
     let settings = cell.prevented_by.join(" and ");
-    let observed = &loss.observed;
+    let observed = match loss.result {
+        FindingResult::Holds => loss.observed.clone(),
+        _ => format!("lost: {}", format_ids(&subject.details.anomalies.lost)),
+    };
     Some(format!(
         "your server configuration loses messages; set {settings} to prevent it: {observed}"
     ))
 }
 
-/// The failed checks of a hazard that only say that the user's settings prevent its loss.
-pub(super) fn prevented_losses<'a>(cell: &Cell, subject: &'a JudgedUnit<'_>) -> Vec<&'a Finding> {
-    if !cell.hazard || cell.only_control || subject.unit.server.configs().next().is_none() {
+/// The failed checks of a hazard that only say that its loss, or a part, did not occur. That is no
+/// failure if it depends on the user's settings, or on whether the server syncs by default.
+pub(super) fn unmet_losses<'a>(cell: &Cell, subject: &'a JudgedUnit<'_>) -> Vec<&'a Finding> {
+    let server = &subject.unit.server;
+    if !cell.hazard || cell.only_control || !server.loses_power && server.configs().next().is_none()
+    {
         return Vec::new();
     }
     let failed = subject.findings.iter().filter(|one| one.result == FindingResult::Violated);
     failed.filter(|finding| EXPECTING_LOSS.contains(&finding.check.as_str())).collect()
+}
+
+/// Names the settings that could have prevented the failure of a scenario that is no hazard.
+pub(super) fn advice(cell: &Cell) -> String {
+    if cell.hazard || cell.prevented_by.is_empty() {
+        return String::new();
+    }
+    format!("; to sync before confirming, set {}", cell.prevented_by.join(" and "))
 }
 
 /// A limited retention only delays the loss, so the reason names the user's limits.
@@ -95,5 +118,6 @@ pub(super) fn describe_prevention(subject: &JudgedUnit<'_>, finding: &Finding) -
     let limits = settings.filter(|(key, _)| key.starts_with("defaultRetention"));
     let limits = Vec::from_iter(limits.map(|(key, value)| format!("{key}={value}"))).join(", ");
     let duration = if limits.is_empty() { limits } else { format!(", within {limits}") };
-    format!("your server configuration prevents this loss{duration}: {}", finding.observed)
+    let owner = if subject.unit.server.configs().next().is_some() { "your" } else { "the default" };
+    format!("{owner} server configuration prevents this loss{duration}: {}", finding.observed)
 }

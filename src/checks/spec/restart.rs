@@ -3,14 +3,15 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::FaultSpec;
 use super::cut::ServerRole;
 use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::frame::FrameTrigger;
-use crate::names::ID_PATTERN;
 use crate::names::pulsar_node::NodeRole;
+use crate::names::{ID_PATTERN, ServerKind};
 
-/// Restarts a server with its data intact. No other unit uses the server meanwhile.
+/// Restarts a server on the same disk. No other unit uses the server meanwhile.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RestartSpec {
@@ -19,7 +20,7 @@ pub struct RestartSpec {
     pub id: String,
     /// The server to restart.
     pub target: RestartTarget,
-    /// Pulsar clusters only: how many brokers or bookies go down together. Default: 1.
+    /// Clusters only: how many brokers or bookies go down together. Default: 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 5))]
     pub count: Option<u32>,
@@ -41,9 +42,17 @@ pub struct RestartSpec {
     /// leader goes down earlier if it has acknowledged every event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alone_for: Option<DurationSpec>,
+    /// Kafka clusters only: the leader goes down as the last in-sync replica. The source topic keeps
+    /// only one other replica, which is paused until then, so that the controllers keep a majority.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub last_in_sync: bool,
 }
 
 impl RestartSpec {
+    pub(crate) fn freezes_followers(&self) -> bool {
+        self.alone_for.is_some() || self.last_in_sync
+    }
+
     pub(super) fn describe(&self) -> Descriptor<'_> {
         let trigger = Trigger::InPhase { phase: &self.in_phase, frame: self.at.as_ref() };
         Descriptor {
@@ -52,6 +61,14 @@ impl RestartSpec {
             receipt_needs_all_events: true,
             ..Descriptor::new("restart", &self.id, trigger, "ACK-1")
         }
+    }
+}
+
+impl FaultSpec {
+    /// Whether the fault drops the unsynced data of a server of this kind.
+    pub(crate) fn cuts_power(&self, kind: ServerKind) -> bool {
+        matches!(self, Self::Restart(spec) if spec.how == Takedown::PowerLoss)
+            && self.takes_down(kind)
     }
 }
 
@@ -69,6 +86,8 @@ pub enum RestartTarget {
     Zookeeper,
     /// Kafka clusters only: the broker that coordinates the group of the first destination.
     Coordinator,
+    /// Every node of the broker at once: a single server, or a cluster with all its roles.
+    AllNodes,
 }
 
 impl RestartTarget {
@@ -83,7 +102,7 @@ impl RestartTarget {
             Self::Broker => Some(NodeRole::Broker),
             Self::Bookie => Some(NodeRole::Bookie),
             Self::Zookeeper => Some(NodeRole::ZooKeeper),
-            Self::Database | Self::Coordinator => None,
+            Self::Database | Self::Coordinator | Self::AllNodes => None,
         }
     }
 }
@@ -100,6 +119,8 @@ pub enum Takedown {
     Paused,
     /// Pulsar clusters only: cut off from the other nodes. Clients can still reach a broker.
     Isolated,
+    /// `restart` only: kill with SIGKILL, and drop all data that was not synced to the disk.
+    PowerLoss,
 }
 
 impl Takedown {
@@ -107,7 +128,7 @@ impl Takedown {
     pub(crate) fn shutdown(self) -> Option<ShutdownMode> {
         match self {
             Self::Stopped => Some(ShutdownMode::Stopped),
-            Self::Killed => Some(ShutdownMode::Killed),
+            Self::Killed | Self::PowerLoss => Some(ShutdownMode::Killed),
             Self::Paused => Some(ShutdownMode::Paused),
             Self::Isolated => None,
         }

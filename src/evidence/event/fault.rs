@@ -111,6 +111,9 @@ pub enum FaultStage {
     FollowersFrozen { followers: Vec<ContainerState> },
     /// A server was taken down. `before` and `then` are its container before and after that.
     ServerDown { before: ContainerState, then: ContainerState },
+    /// The disk of a server that is down has lost power. `dropped_canary` is false if the
+    /// kernel had already written back the oldest data that the server had not synced.
+    PowerCut { node: Option<u32>, dropped_canary: bool },
     /// The server was started again.
     ServerBack {
         /// Its container after the start.

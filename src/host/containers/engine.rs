@@ -1,11 +1,12 @@
 //! Starts, inspects and removes server containers through the Docker API, and reads their logs.
 
+mod disk;
 mod loopback;
 mod network;
 mod outage;
 mod partition;
 mod replacement;
-mod volume_holder;
+mod volume;
 
 use std::collections::{BTreeMap, HashMap};
 use std::io::Write;
@@ -16,7 +17,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use bollard::Docker;
 use bollard::container::LogOutput;
 use bollard::errors::Error;
-use bollard::models::{ExecConfig, HostConfig, VolumeCreateRequest};
+use bollard::models::{ExecConfig, HostConfig};
 use bollard::query_parameters::{
     LogsOptionsBuilder, RemoveContainerOptionsBuilder, RemoveVolumeOptionsBuilder,
 };
@@ -26,7 +27,8 @@ use testcontainers::core::{IntoContainerPort, Mount};
 use testcontainers::runners::AsyncRunner;
 use testcontainers::{ContainerAsync, GenericImage, ImageExt};
 
-use self::volume_holder::VolumeHolder;
+use self::disk::Disk;
+use self::volume::VolumeHolder;
 use super::output;
 use super::spec::ServerSpec;
 use crate::evidence::event::ContainerState;
@@ -120,21 +122,7 @@ impl DockerEngine {
         keep: Keep,
     ) -> Result<ServerContainer, ContainerStartError> {
         let context = format!("cannot start {} {} from image {image}", spec.kind, spec.pin);
-        let volume = VolumeCreateRequest {
-            name: Some(name.to_owned()),
-            labels: Some(labels.clone().into_iter().collect()),
-            driver_opts: settings.data_mb.map(size_limit_options),
-            ..VolumeCreateRequest::default()
-        };
-        self.docker.create_volume(volume).await.map_err(|e| EnvError::new(&context, e))?;
-        let volume_holder = match settings.data_mb {
-            Some(_) => VolumeHolder::start(self, name, image, labels).await,
-            None => Ok(VolumeHolder::default()),
-        };
-        if volume_holder.is_err() {
-            self.remove_volume(name).await;
-        }
-        let volume_holder = volume_holder.map_err(|e| EnvError::new(&context, e))?;
+        let volume_holder = self.create_volume(spec, image, name, labels, settings.data_mb).await?;
         let request = container_request(spec, image, name, labels, settings.memory_mb);
         let server = match request.start().await {
             Ok(container) => ServerContainer {
@@ -186,16 +174,6 @@ impl DockerEngine {
             tracing::warn!(%error, volume = name, "cannot remove a volume; run `ackproof clean`");
         }
     }
-}
-
-/// The options of Docker's local driver for a volume that holds at most `size_mb` MiB.
-fn size_limit_options(size_mb: u32) -> HashMap<String, String> {
-    let options = [
-        ("type", String::from("tmpfs")),
-        ("device", String::from("tmpfs")),
-        ("o", format!("size={size_mb}m")),
-    ];
-    options.map(|(name, value)| (name.to_owned(), value)).into()
 }
 
 fn container_request(
@@ -259,6 +237,12 @@ fn is_port_taken(engine_message: &str) -> bool {
 impl ServerContainer {
     pub(crate) fn spec(&self) -> &ServerSpec {
         &self.spec
+    }
+
+    /// Fails unless the server was started for a loss of power.
+    pub(crate) fn disk(&self) -> Result<&Disk, EnvError> {
+        let disk = self.volume_holder.disk.as_ref();
+        disk.ok_or_else(|| EnvError::new("power loss", "the server has an ordinary disk"))
     }
 
     /// Docker's container id.
@@ -362,7 +346,7 @@ impl ServerContainer {
         Ok(())
     }
 
-    /// Frees the memory of a size-limited volume whose server will not start again.
+    /// Frees a volume in memory, whose server will not start again.
     pub(crate) async fn release_data(&self) {
         if self.keep != Keep::Everything {
             self.volume_holder.release(&self.engine).await;

@@ -6,6 +6,7 @@ pub(crate) mod content_hash;
 pub(crate) mod engine;
 pub(crate) mod image;
 mod output;
+mod relay_image;
 mod run_tags;
 pub(crate) mod server_logs;
 pub(crate) mod spec;

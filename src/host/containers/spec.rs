@@ -77,6 +77,8 @@ pub struct ServerSpec {
     pub(crate) member: Option<ClusterMember>,
     /// Where the data volume is mounted inside the container.
     pub data_path: String,
+    /// Whether that volume is on a disk that can lose power.
+    pub(crate) loses_power: bool,
     /// Phrases that the server logs when the data volume is full.
     pub(crate) full_disk: &'static [&'static str],
     /// A shell expression for the files of the server's software, which the content hash covers.

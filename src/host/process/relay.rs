@@ -27,7 +27,7 @@ use super::network::supervisor::Source;
 const EXECUTABLE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/relay"));
 /// Where the executable is in a container.
 pub(crate) const FOLDER: &str = "/.ackproof";
-pub(super) const PATH: &str = "/.ackproof/relay";
+pub(crate) const PATH: &str = "/.ackproof/relay";
 const TOKEN_VARIABLE: &str = "ACKPROOF_RELAY_TOKEN";
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 const MIRROR_TIMEOUT: Duration = Duration::from_secs(3600);

@@ -19,7 +19,23 @@ struct Hazard {
     url: &'static str,
 }
 
-const HAZARDS: [Hazard; 2] = [
+const HAZARDS: [Hazard; 4] = [
+    Hazard {
+        broker: BrokerKind::Kafka,
+        check: "lost",
+        applies: |unit| unit.server.loses_power,
+        prevented_by: &["log.flush.interval.messages=1"],
+        reason: "Kafka confirms a message before it is synced, and relies on its replicas",
+        url: "https://kafka.apache.org/42/operations/hardware-and-os/#application-vs-os-flush-management",
+    },
+    Hazard {
+        broker: BrokerKind::Pulsar,
+        check: "lost",
+        applies: |unit| unit.server.loses_power,
+        prevented_by: &["journalSyncData=true", "journalWriteData=true"],
+        reason: "a bookie that does not sync its journal confirms messages that are only in memory",
+        url: "https://pulsar.apache.org/docs/4.2.x/concepts-architecture-overview/#journal-storage",
+    },
     Hazard {
         broker: BrokerKind::Pulsar,
         check: "unretained",
@@ -43,8 +59,11 @@ const HAZARDS: [Hazard; 2] = [
 impl Hazard {
     fn is_shown_by(&self, unit: &Unit) -> bool {
         let mut keys = self.prevented_by.iter().filter_map(|setting| setting.split('=').next());
+        // Any scenario with a loss of power can fail for these settings.
+        let can_show =
+            unit.server.loses_power || unit.checks.iter().any(|check| check.name() == self.check);
         unit.broker == self.broker
-            && unit.checks.iter().any(|check| check.name() == self.check)
+            && can_show
             && (self.applies)(unit)
             && !keys.any(|key| unit.overrides_setting(key))
     }
@@ -66,10 +85,10 @@ impl Hazard {
 
 /// Makes the cell's expected loss a failure, if the user's settings decide whether it occurs.
 pub(super) fn forbid_preventable_loss(cell: &mut Cell, subject: &Unit) {
-    if !cell.hazard || cell.only_control || subject.server.configs().next().is_none() {
+    if cell.only_control || subject.server.configs().next().is_none() {
         return;
     }
     let Some(hazard) = HAZARDS.iter().find(|hazard| hazard.is_shown_by(subject)) else { return };
     cell.prevented_by = hazard.prevented_by.iter().copied().map(str::to_owned).collect();
-    cell.known.extend(hazard.to_issue());
+    cell.known.extend(hazard.to_issue().filter(|_| cell.hazard));
 }

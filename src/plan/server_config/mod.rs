@@ -6,6 +6,8 @@ mod files;
 mod hazards;
 mod obstacles;
 mod reasons;
+#[cfg(feature = "servers")]
+mod syncing;
 #[cfg(test)]
 mod tests;
 mod types;
@@ -21,6 +23,7 @@ pub(crate) use self::files::{ConfigError, ConfigFiles, FileError};
 pub(crate) use self::reasons::is_public;
 pub(crate) use self::reasons::{Reason, affects_delivery};
 pub(crate) use self::types::is_bookie_setting;
+use super::conformance::ConformanceProfile;
 use super::{Plan, ServerKey};
 use crate::checks::spec::swap::ServerUpgradePath;
 use crate::names::{BrokerKind, pulsar_node};
@@ -118,12 +121,15 @@ pub(crate) fn apply(
             server.configs.insert(pin.clone(), config);
         }
     }
+    // A conformance report says what a broker survives, and a documented loss is no failure there.
+    let is_conformance = ConformanceProfile::named(&plan.profile).is_some();
     for cell in &mut plan.cells {
         let Some(subject) = plan.units.iter().find(|unit| unit.id == cell.subject) else {
             continue;
         };
         match obstacles::find(subject) {
             Some(lack) => cell.mark_unsupported(lack),
+            None if is_conformance && subject.server.loses_power => {}
             None => hazards::forbid_preventable_loss(cell, subject),
         }
     }

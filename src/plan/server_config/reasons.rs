@@ -70,14 +70,15 @@ const PREFIXES: [(Option<Reason>, &str); 3] = [
          transaction.state.log.num.partitions autoRecoveryDaemonEnabled \
          brokerDeleteInactiveTopicsEnabled defaultNumberOfNamespaceBundles \
          delayedDeliveryTickTimeMillis enablePersistentTopics forceDeleteNamespaceAllowed \
-         forceReadOnlyBookie journalSyncData keepAliveIntervalSeconds loadBalancer \
+         forceReadOnlyBookie keepAliveIntervalSeconds loadBalancer \
          metadataStoreSessionTimeoutMillis webSocket",
     ),
     (Some(Reason::Size), "log.index.size. logSizeLimit managedLedgerMaxReadsInFlight skipList"),
     (
         None,
-        "connections.max.idle.ms managedLedgerMaxUnackedRanges topicCompactionRetainNullKey \
-         transactionBufferSegmentedSnapshotEnabled transactionBufferSnapshot",
+        "connections.max.idle.ms journalSyncData journalWriteData managedLedgerMaxUnackedRanges \
+         topicCompactionRetainNullKey transactionBufferSegmentedSnapshotEnabled \
+         transactionBufferSnapshot",
     ),
 ];
 

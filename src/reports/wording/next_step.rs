@@ -62,6 +62,7 @@ fn next_step_for_setup(failure: SetupFailure) -> &'static str {
         SetupFailure::RejectedSetting => {
             "correct or remove that setting in the file of --server-config, or in the scenario"
         }
+        SetupFailure::NoPowerControl => "use an engine that runs as root, and has loop devices",
         SetupFailure::ClientFetch => {
             "pin a published version of the client, and check that your package mirror serves it"
         }

@@ -3,19 +3,16 @@
 //! The cluster's own state is recorded twice: before the fault, to show that the nodes serve the
 //! unit's topic, and while they are down, to show that the other nodes have noticed.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use super::downtime::Outage;
-use super::injection::{Injection, last_for};
+use super::downtime::take_down_together;
+use super::injection::Injection;
 use super::target::{Cluster, ServerControl};
-use crate::checks::spec::restart::{ShutdownMode, Takedown};
+use crate::checks::spec::restart::Takedown;
 use crate::evidence::event::FaultStage;
 use crate::host::env::EnvError;
 use crate::host::wait;
 use crate::names::pulsar_node::{NodeRole, PulsarNode};
-
-/// How long a node that is down gets to respond to a request.
-const PROBE_TIME: Duration = Duration::from_millis(500);
 
 /// The loss of the nodes that serve the source topic.
 #[derive(Clone, Copy)]
@@ -41,9 +38,9 @@ impl NodeLoss<'_> {
             let ((), loss) = tokio::join!(downtime, self.cluster.await_loss(&nodes, self.topic()));
             self.injection.record_action("reaction", loss);
         };
-        match self.how.shutdown() {
-            Some(mode) => self.shut_down(&nodes, mode, active).await,
-            None => self.isolate(&nodes, active).await,
+        match self.how {
+            Takedown::Isolated => self.isolate(&nodes, active).await,
+            how => take_down_together(self.injection, &self.servers(&nodes), how, active).await,
         }
     }
 
@@ -54,30 +51,6 @@ impl NodeLoss<'_> {
     fn servers(&self, nodes: &[PulsarNode]) -> Vec<&dyn ServerControl> {
         let all = self.cluster.nodes();
         nodes.iter().filter_map(|node| all.get(node).copied()).collect()
-    }
-
-    async fn shut_down(
-        self,
-        nodes: &[PulsarNode],
-        mode: ShutdownMode,
-        active: impl Future<Output = ()>,
-    ) -> Result<(), EnvError> {
-        let mut outages = Vec::new();
-        for server in self.servers(nodes) {
-            outages.push(Outage::begin(self.injection, server, mode).await?);
-        }
-        let probes = async {
-            let mut responses = Vec::new();
-            for outage in &outages {
-                responses.push(outage.probe_during(last_for(PROBE_TIME)).await);
-            }
-            responses
-        };
-        let (responses, ()) = tokio::join!(probes, active);
-        for (outage, response) in outages.iter().zip(responses) {
-            outage.end(response).await?;
-        }
-        Ok(())
     }
 
     /// The containers keep running, so the probes between the nodes take the place of a request.

@@ -3,9 +3,12 @@
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt;
+use futures_util::future::{join_all, try_join_all};
+
 use super::injection::Injection;
 use super::target::ServerControl;
-use crate::checks::spec::restart::ShutdownMode;
+use crate::checks::spec::restart::{ShutdownMode, Takedown};
 use crate::evidence::event::{ContainerState, FaultStage};
 use crate::host::env::EnvError;
 use crate::host::wait;
@@ -85,6 +88,32 @@ impl<'a, Log: StageLog> Outage<'a, Log> {
             probe_result: response.unwrap_or_else(|error| error.to_string()),
         });
     }
+}
+
+/// Takes several servers down at once, and starts them again in order when `downtime` has ended.
+pub(super) async fn take_down_together(
+    injection: Injection<'_>,
+    servers: &[&dyn ServerControl],
+    how: Takedown,
+    downtime: impl Future<Output = ()>,
+) -> Result<(), EnvError> {
+    let mode = how.shutdown().ok_or_else(|| injection.error("this is not a cluster"))?;
+    let begin = servers.iter().map(|server| Outage::begin(injection, *server, mode));
+    let outages = try_join_all(Vec::from_iter(begin)).await?;
+    if how == Takedown::PowerLoss {
+        for server in servers {
+            let node = server.state().await?.node;
+            let dropped_canary = server.cut_power().await?;
+            injection.record(FaultStage::PowerCut { node, dropped_canary });
+        }
+    }
+    let downtime = downtime.shared();
+    let probes = outages.iter().map(|outage| outage.probe_during(downtime.clone()));
+    let responses = join_all(Vec::from_iter(probes)).await;
+    for (outage, response) in outages.iter().zip(responses) {
+        outage.end(response).await?;
+    }
+    Ok(())
 }
 
 /// Records and returns the version that the server reports.

@@ -421,6 +421,16 @@ impl ServerControl for FakeUnit {
         Ok(any_state())
     }
 
+    async fn sync_disk(&self) -> Result<(), EnvError> {
+        self.log_call("sync");
+        Ok(())
+    }
+
+    async fn cut_power(&self) -> Result<bool, EnvError> {
+        self.log_call("cut");
+        Ok(true)
+    }
+
     async fn come_back_as(&self, pin: &str) -> Result<ContainerState, EnvError> {
         self.log_call(format!("back as {pin}"));
         Ok(any_state())

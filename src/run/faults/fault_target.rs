@@ -26,6 +26,7 @@ use crate::run::unit::{pacer, subject, supervisor};
 use crate::run::worker::live::LiveWorker;
 use crate::run::worker::outbox;
 use crate::run::worker::protocol::ToWorker;
+use crate::servers::brokers::kafka::leadership::Leadership;
 use crate::servers::brokers::{Broker, UnitNames};
 use crate::suite::definition::model::{Topology, WorkerSpec};
 
@@ -385,6 +386,10 @@ impl Probes for UnitContext {
         Ok((node, format!("broker {number} coordinated the group")))
     }
 
+    fn leadership(&self) -> Option<Leadership> {
+        self.server.first_node().leadership()
+    }
+
     fn record_sockets(&self, reason: &str) {
         self.record_sockets_of(&self.running_processes(), reason);
     }
@@ -413,6 +418,10 @@ impl Progress for UnitContext {
     fn phase_midpoint(&self, initial: u32) -> u32 {
         if let Some(spec) = self.unit.load_check() {
             return spec.lead_in().min(self.workload_events());
+        }
+        // Without a worker, nothing can happen in the phase.
+        if self.running_processes().is_empty() {
+            return initial;
         }
         let remaining = self.workload_events().saturating_sub(initial);
         initial + if self.has_running_consumer() { remaining.div_ceil(2) } else { remaining.min(1) }

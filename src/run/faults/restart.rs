@@ -3,16 +3,18 @@
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
+use futures_util::future::try_join_all;
 
 use super::Injector;
 use super::cluster::NodeLoss;
-use super::downtime::{self, Outage, READY_TIMEOUT};
+use super::downtime::{self, READY_TIMEOUT};
 use super::injection::{Injection, POLL_INTERVAL, last_for};
-use super::target::Target;
-use crate::checks::spec::restart::{RestartSpec, RestartTarget, ShutdownMode};
+use super::target::{ServerControl, Target};
+use crate::checks::spec::restart::{RestartSpec, RestartTarget, ShutdownMode, Takedown};
 use crate::evidence::event::{FaultStage, Process};
 use crate::host::env::EnvError;
 use crate::host::wait;
+use crate::servers::brokers::kafka::leadership::Leadership;
 
 /// Longer than `replica.fetch.wait.max.ms` (500 ms). After this time, a paused follower has no open
 /// fetch that could still replicate a message.
@@ -20,15 +22,28 @@ const LAST_REPLICA_FETCH: Duration = Duration::from_millis(750);
 
 #[async_trait]
 impl Injector for RestartSpec {
+    /// A loss of power must not drop the set-up, without which a server may not start again.
+    async fn on_start(&self, unit: &dyn Target) -> Result<(), EnvError> {
+        if self.last_in_sync {
+            let injection = Injection::new(&self.id, unit);
+            let shortened = leadership(injection)?.keep_two_replicas(&unit.names().source).await;
+            shortened.map_err(|error| injection.error(error))?;
+        }
+        if self.how == Takedown::PowerLoss {
+            for node in unit.all_nodes(self.target.server()) {
+                node.sync_disk().await?;
+            }
+        }
+        Ok(())
+    }
+
     async fn before_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
         if self.in_phase != phase || self.alone_for.is_none() {
             return Ok(());
         }
-        for follower in unit.followers() {
-            follower.take_down(ShutdownMode::Paused).await?;
-        }
+        self.pause_followers(Injection::new(&self.id, unit)).await?;
         last_for(LAST_REPLICA_FETCH).await;
-        record_followers(Injection::new(&self.id, unit)).await
+        Ok(())
     }
 
     async fn during_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
@@ -70,28 +85,56 @@ impl RestartSpec {
         injection: Injection<'_>,
         downtime: Duration,
     ) -> Result<(), EnvError> {
-        let how = self.how.shutdown().ok_or_else(|| injection.error("this is not a cluster"))?;
-        let mut server = injection.unit.container(self.target.server());
-        if self.target == RestartTarget::Coordinator {
-            let (coordinator, evidence) = injection.unit.find_coordinator().await?;
-            injection.record_action("selection", Ok(evidence));
-            server = coordinator;
+        let servers = self.servers(injection).await?;
+        if self.last_in_sync {
+            self.pause_followers(injection).await?;
+            let source = &injection.unit.names().source;
+            let shrunk = leadership(injection)?.wait_for_lone_replica(source).await;
+            shrunk.map_err(|error| injection.error(error))?;
+            injection
+                .record_action("selection", Ok(String::from("it was the last in-sync replica")));
         }
-        let outage = Outage::begin(injection, server, how).await?;
-        self.release_frame(injection.unit);
-        if self.alone_for.is_some() {
-            resume_followers(injection).await?;
-        }
-        let response = outage.probe_during(wait::sleep_until(outage.since + downtime)).await;
-        outage.end(response).await?;
+        let mut resumed = Ok(());
+        let active = async {
+            self.release_frame(injection.unit);
+            if self.freezes_followers() {
+                resumed = self.resume_followers(injection).await;
+            }
+            last_for(downtime).await;
+        };
+        downtime::take_down_together(injection, &servers, self.how, active).await?;
+        resumed?;
         // A running container does not prove that the server works.
         let started = Instant::now();
-        let ready = server.ready(READY_TIMEOUT).await;
+        let ready = match injection.unit.cluster().filter(|_| servers.len() > 1) {
+            Some(cluster) => cluster.await_recovery(&injection.unit.names().source).await.map(drop),
+            None => {
+                let probes = servers.iter().map(|server| server.ready(READY_TIMEOUT));
+                try_join_all(Vec::from_iter(probes)).await.map(drop)
+            }
+        };
         let took_ms = started.elapsed().as_millis();
         injection.record_healing(
             ready.map(|()| format!("the readiness probe succeeded {took_ms} ms later")),
         );
         Ok(())
+    }
+
+    async fn servers<'a>(
+        &self,
+        injection: Injection<'a>,
+    ) -> Result<Vec<&'a dyn ServerControl>, EnvError> {
+        let mut nodes = injection.unit.all_nodes(self.target.server());
+        match self.target {
+            RestartTarget::AllNodes => {}
+            RestartTarget::Coordinator => {
+                let (coordinator, evidence) = injection.unit.find_coordinator().await?;
+                injection.record_action("selection", Ok(evidence));
+                nodes = vec![coordinator];
+            }
+            _ => nodes.truncate(self.count.unwrap_or(1) as usize),
+        }
+        Ok(nodes)
     }
 
     fn release_frame(&self, unit: &dyn Target) {
@@ -111,27 +154,49 @@ impl RestartSpec {
         wait::is_met_by(deadline, POLL_INTERVAL, is_published).await;
         Ok(true)
     }
+
+    /// The brokers that are paused while the leader runs alone.
+    fn followers<'a>(&self, unit: &'a dyn Target) -> Vec<&'a dyn ServerControl> {
+        let mut followers = unit.followers();
+        if self.last_in_sync {
+            followers.truncate(1);
+        }
+        followers
+    }
+
+    async fn pause_followers(&self, injection: Injection<'_>) -> Result<(), EnvError> {
+        for follower in self.followers(injection.unit) {
+            follower.take_down(ShutdownMode::Paused).await?;
+        }
+        self.record_followers(injection).await
+    }
+
+    /// Marks the events that only the leader has as affected, and resumes the followers without it.
+    async fn resume_followers(&self, injection: Injection<'_>) -> Result<(), EnvError> {
+        if self.alone_for.is_some() {
+            for event in injection.unit.published_in_phase() {
+                injection.record_trigger(Some(event));
+            }
+        }
+        self.record_followers(injection).await?;
+        for follower in self.followers(injection.unit) {
+            follower.bring_back(ShutdownMode::Paused).await?;
+        }
+        Ok(())
+    }
+
+    async fn record_followers(&self, injection: Injection<'_>) -> Result<(), EnvError> {
+        let mut followers = Vec::new();
+        for follower in self.followers(injection.unit) {
+            followers.push(follower.state().await?);
+        }
+        injection.record(FaultStage::FollowersFrozen { followers });
+        Ok(())
+    }
 }
 
-/// Marks the events that only the leader has as affected, and resumes the followers without it.
-async fn resume_followers(injection: Injection<'_>) -> Result<(), EnvError> {
-    for event in injection.unit.published_in_phase() {
-        injection.record_trigger(Some(event));
-    }
-    record_followers(injection).await?;
-    for follower in injection.unit.followers() {
-        follower.bring_back(ShutdownMode::Paused).await?;
-    }
-    Ok(())
-}
-
-async fn record_followers(injection: Injection<'_>) -> Result<(), EnvError> {
-    let mut followers = Vec::new();
-    for follower in injection.unit.followers() {
-        followers.push(follower.state().await?);
-    }
-    injection.record(FaultStage::FollowersFrozen { followers });
-    Ok(())
+fn leadership(injection: Injection<'_>) -> Result<Leadership, EnvError> {
+    injection.unit.leadership().ok_or_else(|| injection.error("this is not a Kafka cluster"))
 }
 
 #[cfg(test)]
@@ -141,7 +206,6 @@ mod tests {
     use super::*;
     use crate::checks::spec::duration::DurationSpec;
     use crate::checks::spec::frame::{FrameSelector, FrameTrigger};
-    use crate::checks::spec::restart::Takedown;
     use crate::names::{Failpoint, ServerKind};
     use crate::run::faults::fake::{FakeUnit, paused};
 
@@ -155,6 +219,7 @@ mod tests {
             at: None,
             down_for: DurationSpec::Ms(1),
             alone_for,
+            last_in_sync: false,
         }
     }
 
@@ -169,6 +234,17 @@ mod tests {
         restart.during_phase("flow", &unit).await.expect("a receipt");
         let calls = ["state", "down Killed", "state", "back Paused", "ask", "back Killed", "probe"];
         assert_eq!(unit.calls()[2..], calls);
+    }
+
+    #[tokio::test]
+    async fn a_disk_is_synced_at_the_start_and_cut_after_the_kill() {
+        let unit = FakeUnit::new(&[], &[]);
+        let restart =
+            RestartSpec { target: RestartTarget::Database, ..restart(Takedown::PowerLoss, None) };
+        restart.on_start(&unit).await.expect("synced");
+        restart.during_phase("flow", &unit).await.expect("a receipt");
+        let calls = ["sync", "state", "down Killed", "state", "cut", "ask", "back Killed", "probe"];
+        assert_eq!(unit.calls(), calls);
     }
 
     #[tokio::test]

@@ -16,6 +16,7 @@ use crate::evidence::event::{
 use crate::host::env::{EnvError, LockWait, TrafficCounters};
 use crate::host::wait::Deadline;
 use crate::names::pulsar_node::{NodeRole, PulsarNode};
+use crate::servers::brokers::kafka::leadership::Leadership;
 use crate::servers::brokers::{Attestation, Broker, UnitNames};
 use crate::servers::pool::probe_error::ProbeError;
 use crate::suite::definition::model::Topology;
@@ -110,6 +111,14 @@ pub(crate) trait Servers: Send + Sync {
     fn container(&self, server: ServerRole) -> &dyn ServerControl;
     /// The other brokers of a Kafka cluster.
     fn followers(&self) -> Vec<&dyn ServerControl>;
+    /// Every container of a server, in the order in which they first started.
+    fn all_nodes(&self, server: ServerRole) -> Vec<&dyn ServerControl> {
+        match (server, self.cluster()) {
+            (ServerRole::Database, _) => vec![self.container(server)],
+            (ServerRole::Broker, Some(cluster)) => cluster.nodes().into_values().collect(),
+            (ServerRole::Broker, None) => [vec![self.container(server)], self.followers()].concat(),
+        }
+    }
     fn upgrade_path(&self) -> Option<&ServerUpgradePath>;
     /// Set if the broker is a Pulsar cluster.
     fn cluster(&self) -> Option<&dyn Cluster> {
@@ -153,6 +162,10 @@ pub(crate) trait Probes: Send + Sync {
     /// The Kafka broker that coordinates the first group, and the evidence for that.
     async fn find_coordinator(&self) -> Result<(&dyn ServerControl, String), EnvError> {
         Err(EnvError::new("coordinator", "this server is not a Kafka cluster"))
+    }
+    /// Controls the replicas of a Kafka server that the runner has started.
+    fn leadership(&self) -> Option<Leadership> {
+        None
     }
     /// Records where the sockets of every running process are connected to.
     fn record_sockets(&self, reason: &str);
@@ -216,6 +229,10 @@ pub(crate) trait ServerControl: Send + Sync {
     async fn take_down(&self, how: ShutdownMode) -> Result<ContainerState, EnvError>;
     /// Starts or unpauses the container on the same data and ports, and returns its new state.
     async fn bring_back(&self, how: ShutdownMode) -> Result<ContainerState, EnvError>;
+    /// Makes durable what the server has written so far, before a loss of power.
+    async fn sync_disk(&self) -> Result<(), EnvError>;
+    /// Drops what a killed server has not synced. Returns false if nothing was left to drop.
+    async fn cut_power(&self) -> Result<bool, EnvError>;
     /// Starts another version on the same data and ports. It may exit at once.
     async fn come_back_as(&self, pin: &str) -> Result<ContainerState, EnvError>;
     /// Locks workers out and dumps the data, for a version that cannot read the old files. Returns

@@ -404,6 +404,7 @@ async fn finish_boot(
     if let ObserverClient::Database(database) = &nodes[0].port {
         database.create_worker_role().await?;
     }
+    nodes[0].set_feature_levels().await?;
     let boot_ms = millis(started.elapsed());
     // All nodes have the same image.
     Ok((nodes[0].attest().await?, boot_ms))
@@ -453,12 +454,13 @@ pub const NO_ADDRESSES: ServerAddresses =
 
 /// The container spec for any kind of server. Fails if a setting cannot be passed to the server.
 pub fn server_spec(key: &ServerKey, addresses: ServerAddresses) -> Result<ServerSpec, EnvError> {
-    let settings = key.configured_settings();
+    let settings = key.boot_settings();
     let spec = match broker_kind(key.kind) {
         Some(kind) => brokers::server_spec(kind, &key.pin, &settings, addresses)
             .map_err(|error| EnvError::new("server settings", error))?,
         None => postgres::server_spec(&key.pin, &settings, addresses),
     };
+    let spec = ServerSpec { loses_power: key.loses_power, ..spec };
     let context = format!("image of {} {}", key.kind, key.pin);
     match key.custom_image() {
         Some(image) => {

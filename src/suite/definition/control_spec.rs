@@ -88,6 +88,10 @@ pub struct ControlOverrides {
     #[serde(default)]
     #[schemars(with = "Keyed<BrokerKind, BTreeMap<String, Scalar>>")]
     pub settings: BTreeMap<BrokerKind, BTreeMap<String, String>>,
+    /// Overrides of the broker's own settings, by broker. The control gets another server.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "Keyed<BrokerKind, BTreeMap<String, Scalar>>")]
+    pub(crate) server: BTreeMap<BrokerKind, BTreeMap<String, String>>,
     /// Overrides of database settings. Other settings are kept.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, Scalar>")]

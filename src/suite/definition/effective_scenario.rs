@@ -67,6 +67,7 @@ impl EffectiveScenario {
         }
         self.faults.extend(overrides.lies.iter().cloned().map(FaultSpec::Frame));
         override_settings(&mut self.topology.settings, &overrides.settings);
+        override_settings(&mut self.topology.server, &overrides.server);
         self.topology.database.extend(overrides.database.clone());
         for (name, subscription) in &overrides.subscriptions {
             if let Some(destination) = self.topology.destinations.get_mut(name) {

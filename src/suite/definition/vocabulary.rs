@@ -157,8 +157,12 @@ pub(crate) fn capability_applies_to(capability: &str, broker: BrokerKind) -> boo
 /// no setting for that, and none with a dot.
 pub(crate) const STANDALONE_ZOOKEEPER: (&str, &str) = ("standalone.metadataStore", "zookeeper");
 
+/// The entry of `topology.server` that sets the level of this Kafka feature, to 0 or 1.
+pub(crate) const ELIGIBLE_LEADERS: &str = "eligible.leader.replicas.version";
+
 /// Version of the delivery contract. Increase it when a clause is added, removed or changed.
-pub(crate) const CONTRACT_VERSION: u32 = 1;
+#[cfg(test)]
+pub(crate) const CONTRACT_VERSION: u32 = 2;
 
 /// Clauses of the delivery contract.
 pub const CLAUSES: &[&str] = &[
@@ -167,7 +171,8 @@ pub const CLAUSES: &[&str] = &[
     "RTY-4", "DLQ-1", "DLQ-2", "DLQ-3", "DLQ-4", "RDR-1", "RDR-2", "RDR-3", "INB-1", "INB-2",
     "INB-3", "EXT-1", "OBS-1", "VER-1", "OUT-1", "OUT-2", "OUT-3", "OUT-4", "OUT-5", "OUT-6",
     "OUT-7", "PRO-1", "PRO-2", "CON-1", "CON-2", "CON-3", "CON-4", "CON-5", "CON-6", "CON-7",
-    "CON-8", "DLT-1", "DLT-2", "DLT-3", "SNP-1", "SNP-2", "SNP-3",
+    "CON-8", "DLT-1", "DLT-2", "DLT-3", "SNP-1", "SNP-2", "SNP-3", "PWR-1", "PWR-2", "PWR-3",
+    "PWR-4",
 ];
 
 /// The events that a check examines, if it has an `of` key.

@@ -110,6 +110,13 @@ pub const CLAUSES: &[(&str, &str)] = &[
     ("SNP-1", "A snapshot is applied only if its version is higher than the stored one."),
     ("SNP-2", "Each fact has a single writer."),
     ("SNP-3", "A daily reconciliation detects and corrects drift."),
+    ("PWR-1", "Confirmed messages, ACKs and dead letters survive a power loss of one replica."),
+    (
+        "PWR-2",
+        "They survive a power loss of all nodes only if the broker syncs before it confirms.",
+    ),
+    ("PWR-3", "Eligible leader replicas keep a last in-sync replica from spreading its own loss."),
+    ("PWR-4", "An effect survives a power loss only if its commit was synced before the ACK."),
 ];
 
 /// The capabilities that a client can declare.

@@ -14,6 +14,13 @@ pub(super) fn confirm_loss(how: Takedown, count: u32, stages: &Stages<'_>) -> Re
     let first_down = stages.iter().position(is_down).ok_or("no node was taken down")?;
     let (before, after) = stages.split_at(first_down);
     let selection = admin::outcome(before)?.ok_or("the topic's nodes were not read")?;
+    let outages = confirm_outages(how, Some(count), stages)?;
+    let reaction = admin::outcome(after)?.ok_or("the cluster's reaction was not read")?;
+    Ok(format!("{selection}; {outages}; {reaction}"))
+}
+
+/// Confirms the outage of each node, on any broker. `count` is `None` for all nodes.
+pub(super) fn confirm_outages(how: Takedown, count: Option<u32>, stages: &Stages<'_>) -> Receipt {
     let mut outages = Vec::new();
     for container in lost_containers(stages) {
         let mut own_stages = stages.to_vec();
@@ -21,11 +28,12 @@ pub(super) fn confirm_loss(how: Takedown, count: u32, stages: &Stages<'_>) -> Re
             .retain(|(_, stage)| container_of(stage).is_none_or(|c| c.node == container.node));
         outages.push(restart::confirm_outage(container, how, &own_stages)?);
     }
-    if outages.len() != count as usize {
-        return Err(mismatch!("{} of {count} nodes were taken down", outages.len()));
+    match count {
+        Some(count) if outages.len() != count as usize => {
+            Err(mismatch!("{} of {count} nodes were taken down", outages.len()))
+        }
+        _ => Ok(outages.join("; ")),
     }
-    let reaction = admin::outcome(after)?.ok_or("the cluster's reaction was not read")?;
-    Ok(format!("{selection}; {}; {reaction}", outages.join("; ")))
 }
 
 fn lost_containers<'a>(stages: &Stages<'a>) -> impl Iterator<Item = &'a ContainerState> {

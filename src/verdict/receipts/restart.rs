@@ -2,9 +2,9 @@
 //! and came back.
 
 use super::Unconfirmed::NoEffect;
-use super::{Receipt, Stages, Unconfirmed, cluster, frame, trigger};
+use super::{Receipt, Stages, Unconfirmed, admin, cluster, frame, trigger};
 use crate::checks::spec::chaos::Step;
-use crate::checks::spec::restart::{RestartSpec, Takedown};
+use crate::checks::spec::restart::{RestartSpec, RestartTarget, Takedown};
 use crate::checks::{Scope, format_count};
 use crate::evidence::History;
 use crate::evidence::event::{ContainerState, FaultStage};
@@ -27,7 +27,17 @@ pub(super) fn confirm(
         (None, None) => trigger::in_phase(&spec.in_phase, stages)?,
         (None, Some(_)) => confirm_followers_frozen(&spec.in_phase, stages)?,
     };
-    let server = format!("the {}", serialized_name(&spec.target));
+    let occasion = if spec.last_in_sync {
+        confirm_followers_frozen(&spec.in_phase, stages)?;
+        let selection = admin::outcome(stages)?.ok_or("the in-sync replicas were not read")?;
+        format!("{occasion}, and {selection}")
+    } else {
+        occasion
+    };
+    let server = match spec.target {
+        RestartTarget::AllNodes => String::from("the broker"),
+        target => format!("the {}", serialized_name(&target)),
+    };
     let outage = Outage::find(&server, spec.how, stages)?;
     let down_ms = outage.down_ms;
     if spec.down_for.to_millis(scope.ack_timeout_ms).is_none_or(|required_ms| down_ms < required_ms)
@@ -39,8 +49,13 @@ pub(super) fn confirm(
     if spec.alone_for.is_none() && !trigger::had_work_left(since_seq, stages, history) {
         return Err(mismatch!("the running workers had finished before {server} outage"));
     }
-    if cluster::has_lost_node(stages) {
-        let receipt = cluster::confirm_loss(spec.how, spec.count.unwrap_or(1), stages)?;
+    let count = (spec.target != RestartTarget::AllNodes).then(|| spec.count.unwrap_or(1));
+    if let Some(count) = count.filter(|_| cluster::has_lost_node(stages)) {
+        let receipt = cluster::confirm_loss(spec.how, count, stages)?;
+        return Ok(format!("{receipt}, while {occasion}"));
+    }
+    if count != Some(1) {
+        let receipt = cluster::confirm_outages(spec.how, count, stages)?;
         return Ok(format!("{receipt}, while {occasion}"));
     }
     let receipt = outage.confirm_return()?;
@@ -118,6 +133,9 @@ impl<'a> Outage<'a> {
         };
         check_frame_held(stages)?;
         let shutdown = confirm_down(server, how, while_down)?;
+        if how == Takedown::PowerLoss {
+            confirm_power_cut(server, while_down, stages)?;
+        }
         let back = stages.iter().find(|(_, stage)| matches!(stage, FaultStage::ServerBack { .. }));
         let Some((back_seq, FaultStage::ServerBack { now, down_ms, probe_result, answered })) =
             back.copied()
@@ -145,7 +163,7 @@ impl<'a> Outage<'a> {
         let Self { server, shutdown, down_ms, .. } = self;
         let was_restarted = self.after.started_at != self.before.started_at;
         match self.how {
-            Takedown::Stopped | Takedown::Killed if !was_restarted => {
+            Takedown::Stopped | Takedown::Killed | Takedown::PowerLoss if !was_restarted => {
                 Err(mismatch!("{server} did not restart: its start time is unchanged"))
             }
             Takedown::Paused if was_restarted => {
@@ -156,6 +174,28 @@ impl<'a> Outage<'a> {
             }
             _ => Ok(format!("{server} {shutdown} and was down for {down_ms} ms")),
         }
+    }
+}
+
+/// Without the canary's loss, the server's data would have survived whether it syncs or not.
+fn confirm_power_cut(
+    server: &str,
+    container: &ContainerState,
+    stages: &Stages<'_>,
+) -> Result<(), Unconfirmed> {
+    let dropped = stages.iter().find_map(|(_, stage)| match stage {
+        FaultStage::PowerCut { node, dropped_canary } if *node == container.node => {
+            Some(*dropped_canary)
+        }
+        _ => None,
+    });
+    match dropped {
+        Some(true) => Ok(()),
+        Some(false) => Err(mismatch!(
+            "the kernel wrote the unsynced data of {server} to its disk before the power was cut; \
+             cut it earlier, or raise `vm.dirty_expire_centisecs`"
+        )),
+        None => Err(missing!("the power of {server} was not cut")),
     }
 }
 
@@ -178,6 +218,9 @@ pub(super) fn confirm_down(server: &str, how: Takedown, state: &ContainerState) 
         (Takedown::Paused, true, _) if state.paused => Ok(String::from("was frozen")),
         (Takedown::Isolated, true, _) => Ok(String::from("was cut off from the other nodes")),
         (Takedown::Killed, false, Some(KILLED_EXIT_CODE)) => Ok(String::from("was killed")),
+        (Takedown::PowerLoss, false, Some(KILLED_EXIT_CODE)) => {
+            Ok(String::from("lost power, which dropped an unsynced file,"))
+        }
         (Takedown::Stopped, false, Some(KILLED_EXIT_CODE)) => {
             Err(mismatch!("{server} had to be killed to stop"))
         }

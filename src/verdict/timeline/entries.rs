@@ -346,6 +346,7 @@ fn describe_stage(stage: &FaultStage) -> String {
             format!("{} frozen", format_count(followers.len() as u64, "other broker"))
         }
         FaultStage::ServerDown { then, .. } => format!("the {} server is down", then.server),
+        FaultStage::PowerCut { .. } => String::from("its disk loses power"),
         FaultStage::ServerBack { now, down_ms, .. } => {
             format!("the {} server is back after {down_ms} ms", now.server)
         }

@@ -24,6 +24,7 @@ fn restart_spec(mode: Takedown) -> RestartSpec {
         at: None,
         down_for: DurationSpec::Ms(50),
         alone_for: None,
+        last_in_sync: false,
     }
 }
 

@@ -37,6 +37,7 @@ impl Scenarios<'_> {
                 at: Some(at),
                 down_for: FAILOVER,
                 alone_for: None,
+                last_in_sync: false,
             };
             let mut scenario = self.with_killed_broker(id, title, FaultSpec::Restart(restart));
             scenario.topology.nodes = self.service.nodes;

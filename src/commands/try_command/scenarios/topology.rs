@@ -75,6 +75,7 @@ impl Scenarios<'_> {
             at: Some(self.at_ack(self.undelayed_event())?),
             down_for: DurationSpec::Ms(1000),
             alone_for: None,
+            last_in_sync: false,
         });
         Ok(vec![self.with_killed_broker(
             "broker-restart",

@@ -1,26 +1,19 @@
-//! Starts containers that run only a relay. Their image is made from the executable that ackproof
-//! embeds, so it needs no registry.
+//! Starts containers that run only a relay.
 
 use std::io;
 use std::path::PathBuf;
 
 use bollard::models::{ContainerCreateBody, HostConfig, Mount};
-use bollard::query_parameters::CreateImageOptionsBuilder;
-use bollard::{Docker, body_full};
-use futures_util::TryStreamExt;
 
 use super::mounts::bind;
 use super::owner::Owner;
-use crate::evidence::hashing::sha256_of;
 use crate::host::containers::engine::DockerEngine;
+use crate::host::containers::relay_image;
 use crate::host::env::EnvError;
-use crate::host::env::docker::inspect_image;
 use crate::host::env::run_lock::{Keep, RunLock, temp_folder_of};
-use crate::host::process::container::upload::{Entry, write_archive};
 use crate::host::process::container::{allow_relay, start_relay};
 use crate::host::process::relay::{self, Relay, RelayListener};
 
-const REPOSITORY: &str = "ackproof/relay";
 const SOCKETS_FOLDER: &str = "/sockets";
 /// Has the copies of the user's files.
 pub(super) const FILES_FOLDER: &str = "/files";
@@ -55,7 +48,7 @@ pub(crate) async fn probe(engine: &DockerEngine) -> Result<(), EnvError> {
 impl Relays {
     pub(crate) async fn start(owner: Owner) -> Result<Self, EnvError> {
         let failed = |error: io::Error| EnvError::new("cannot start a relay container", error);
-        let image = import_image(owner.docker()).await.map_err(failed)?;
+        let image = relay_image::import(owner.docker()).await.map_err(failed)?;
         let folder = temp_folder_of(&owner.labels.clone().into_iter().collect()).join(&owner.name);
         let mut relays = Self { owner, image, rendezvous: Rendezvous::Folder(folder) };
         let listener = RelayListener::on_host_network().map_err(failed)?;
@@ -136,19 +129,4 @@ impl Relays {
         let relay = start_relay(docker, &id, listener).await?;
         Ok((id, relay))
     }
-}
-
-/// Returns the image's name. It stays as a cache.
-async fn import_image(docker: &Docker) -> io::Result<String> {
-    let hash = sha256_of(relay::executable()?);
-    let tag = &hash[..16];
-    let name = format!("{REPOSITORY}:{tag}");
-    if inspect_image(docker, &name).await.is_err() {
-        let archive = write_archive(Entry::relay()?, Vec::<u8>::new()).await?;
-        let options = CreateImageOptionsBuilder::new().from_src("-").repo(REPOSITORY).tag(tag);
-        let body = body_full(archive.into());
-        let progress = docker.create_image(Some(options.build()), Some(body), None);
-        progress.try_collect::<Vec<_>>().await.map_err(io::Error::other)?;
-    }
-    Ok(name)
 }

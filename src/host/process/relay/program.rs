@@ -5,6 +5,7 @@
 //! is a status byte, a 32-bit length and a text. A response can carry a file descriptor.
 #![expect(unsafe_code, reason = "std lacks these system calls, and no crate is available")]
 
+mod disk;
 #[path = "../network/seccomp.rs"]
 mod seccomp;
 
@@ -87,14 +88,15 @@ struct ClosedNetwork {
 }
 
 fn main() -> ExitCode {
-    let Err(error) = serve() else { return ExitCode::SUCCESS };
+    let address = std::env::args().nth(1).unwrap_or_default();
+    let outcome = if address == "--disk" { disk::serve() } else { serve(&address) };
+    let Err(error) = outcome else { return ExitCode::SUCCESS };
     eprintln!("ackproof: {error}");
     ExitCode::from(CANNOT_EXECUTE)
 }
 
-fn serve() -> io::Result<()> {
-    let address = std::env::args().nth(1).unwrap_or_default();
-    let runner = UnixStream::connect_addr(&parse_address(&address)?)?;
+fn serve(address: &str) -> io::Result<()> {
+    let runner = UnixStream::connect_addr(&parse_address(address)?)?;
     send(&runner, Response::Text(std::env::var(TOKEN_VARIABLE).unwrap_or_default()))?;
     let mut network = ClosedNetwork::default();
     while let Ok(request) = receive(&runner) {

@@ -109,6 +109,7 @@ pub(crate) fn server_spec(
         ports: vec![(addresses.behind_link, CLIENT_PORT), (addresses.observer, OBSERVER_PORT)],
         member: addresses.member,
         data_path: DATA_PATH.to_owned(),
+        loses_power: false,
         full_disk: FULL_DISK,
         contents: "/opt/kafka/libs/*.jar",
         attest_command: Some(super::version::jar_hash_command()),

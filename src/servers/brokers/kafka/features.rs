@@ -14,27 +14,29 @@ use super::version::{api_versions, offers};
 use super::{KafkaObserver, POLL_INTERVAL, broker_error};
 use crate::host::wait::{self, PollOutcome};
 use crate::servers::brokers::{AdminOutcome, BrokerError};
+use crate::suite::definition::vocabulary::ELIGIBLE_LEADERS;
 
-const OPERATION: &str = "raise the feature levels";
+const OPERATION: &str = "change the feature levels";
 /// The feature that determines which Kafka versions can read the cluster's metadata.
 const METADATA_VERSION: &str = "metadata.version";
 /// The `upgrade_type` that allows no downgrade.
 const UPGRADE: i8 = 1;
+const SAFE_DOWNGRADE: i8 = 2;
 
 /// A broker reports only its highest levels, which are its defaults except for these features. Each
 /// has the `metadata.version` of the first release whose upgrade raises it.
 const SUPPORTED_EARLY: [(&str, i16); 3] = [
     // A preview in 4.0.
-    ("eligible.leader.replicas.version", 26),
+    (ELIGIBLE_LEADERS, 26),
     // A preview in 4.1.
     ("share.version", 28),
     // Before 4.1, a static quorum cannot become a dynamic one.
     ("kraft.version", 26),
 ];
 
-/// A feature whose finalized level is below the default of the release.
+/// A change of a feature's finalized level.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Raise {
+struct LevelChange {
     feature: String,
     from: i16,
     to: i16,
@@ -57,36 +59,71 @@ impl KafkaObserver {
     }
 
     async fn request_due_raises(&self) -> PollOutcome<()> {
-        let raises = match self.due_raises().await {
-            Ok(raises) if raises.is_empty() => return PollOutcome::Done(()),
-            Ok(raises) => raises,
-            Err(error) => return PollOutcome::NotYet(error.to_string()),
-        };
-        let request = upgrade_request(&raises);
-        let observation = match send_request(&self.bootstrap, request, 1, REQUEST_TIMEOUT).await {
-            Ok(response) => rejection(&response),
-            Err(error) => Some(error.to_string()),
-        };
-        let unapplied = || format!("the broker does not report {}", describe(&raises));
-        PollOutcome::NotYet(observation.unwrap_or_else(unapplied))
+        match self.due_raises().await {
+            Ok(raises) if raises.is_empty() => PollOutcome::Done(()),
+            Ok(raises) => request_levels(&self.bootstrap, &raises).await,
+            Err(error) => PollOutcome::NotYet(error.to_string()),
+        }
     }
 
-    async fn due_raises(&self) -> Result<Vec<Raise>, BrokerError> {
-        let served = api_versions(&self.bootstrap).await;
-        let served = served.map_err(|error| broker_error(OPERATION, &error))?;
-        // Version 3 omits the features that can be off. Kafka 3.7 and 3.8 have no later one.
-        let version = if offers(&served, ApiKey::ApiVersions, 4) { 4 } else { 3 };
-        let request = ApiVersionsRequest::default()
-            .with_client_software_name("ackproof".into())
-            .with_client_software_version("1".into());
-        let response = send_request(&self.bootstrap, request, version, REQUEST_TIMEOUT).await;
-        let response = response.map_err(|error| broker_error(OPERATION, &error))?;
+    async fn due_raises(&self) -> Result<Vec<LevelChange>, BrokerError> {
+        let response = feature_levels(&self.bootstrap).await?;
         raises_of(&response)
             .ok_or_else(|| broker_error(OPERATION, "the response has no metadata.version level"))
     }
 }
 
-fn raises_of(response: &ApiVersionsResponse) -> Option<Vec<Raise>> {
+/// Turns eligible leader replicas on or off. A release without them has them off.
+pub(crate) async fn set_eligible_leaders(bootstrap: &str, level: i16) -> Result<(), BrokerError> {
+    let attempt = || async {
+        let current = match feature_levels(bootstrap).await {
+            Ok(response) => finalized_level(&response, ELIGIBLE_LEADERS),
+            Err(error) => return PollOutcome::NotYet(error.to_string()),
+        };
+        if current == level {
+            return PollOutcome::Done(());
+        }
+        request_levels(
+            bootstrap,
+            &[LevelChange { feature: ELIGIBLE_LEADERS.into(), from: current, to: level }],
+        )
+        .await
+    };
+    let set =
+        wait::until("the new level", Instant::now() + REQUEST_TIMEOUT, POLL_INTERVAL, attempt);
+    set.await.map_err(|error| broker_error(OPERATION, &error))
+}
+
+/// Only a later read shows whether the levels have changed.
+async fn request_levels(bootstrap: &str, raises: &[LevelChange]) -> PollOutcome<()> {
+    let request = upgrade_request(raises);
+    let observation = match send_request(bootstrap, request, 1, REQUEST_TIMEOUT).await {
+        Ok(response) => rejection(&response),
+        Err(error) => Some(error.to_string()),
+    };
+    let unapplied = || format!("the broker does not report {}", describe(raises));
+    PollOutcome::NotYet(observation.unwrap_or_else(unapplied))
+}
+
+async fn feature_levels(bootstrap: &str) -> Result<ApiVersionsResponse, BrokerError> {
+    let served = api_versions(bootstrap).await;
+    let served = served.map_err(|error| broker_error(OPERATION, &error))?;
+    // Version 3 omits the features that can be off. Kafka 3.7 and 3.8 have no later one.
+    let version = if offers(&served, ApiKey::ApiVersions, 4) { 4 } else { 3 };
+    let request = ApiVersionsRequest::default()
+        .with_client_software_name("ackproof".into())
+        .with_client_software_version("1".into());
+    let response = send_request(bootstrap, request, version, REQUEST_TIMEOUT).await;
+    response.map_err(|error| broker_error(OPERATION, &error))
+}
+
+/// A feature that is off is not listed.
+fn finalized_level(response: &ApiVersionsResponse, feature: &str) -> i16 {
+    let finalized = response.finalized_features.iter().find(|one| one.name.as_str() == feature);
+    finalized.map_or(0, |finalized| finalized.max_version_level)
+}
+
+fn raises_of(response: &ApiVersionsResponse) -> Option<Vec<LevelChange>> {
     let supported = &response.supported_features;
     let release = supported.iter().find(|feature| feature.name.as_str() == METADATA_VERSION)?;
     let mut raises = Vec::new();
@@ -95,29 +132,28 @@ fn raises_of(response: &ApiVersionsResponse) -> Option<Vec<Raise>> {
         let is_early = SUPPORTED_EARLY
             .iter()
             .any(|(early, first_release)| *early == name && release.max_version < *first_release);
-        // A feature that is off is not listed.
-        let finalized = response.finalized_features.iter().find(|one| one.name == feature.name);
-        let from = finalized.map_or(0, |finalized| finalized.max_version_level);
+        let from = finalized_level(response, name);
         if from < feature.max_version && !is_early {
-            raises.push(Raise { feature: name.to_owned(), from, to: feature.max_version });
+            raises.push(LevelChange { feature: name.to_owned(), from, to: feature.max_version });
         }
     }
     raises.sort_by(|one, other| one.feature.cmp(&other.feature));
     Some(raises)
 }
 
-fn describe(raises: &[Raise]) -> String {
-    let changes =
-        raises.iter().map(|Raise { feature, from, to }| format!("{feature} from {from} to {to}"));
+fn describe(raises: &[LevelChange]) -> String {
+    let changes = raises
+        .iter()
+        .map(|LevelChange { feature, from, to }| format!("{feature} from {from} to {to}"));
     Vec::from_iter(changes).join(", ")
 }
 
-fn upgrade_request(raises: &[Raise]) -> UpdateFeaturesRequest {
+fn upgrade_request(raises: &[LevelChange]) -> UpdateFeaturesRequest {
     let updates = raises.iter().map(|raise| {
         FeatureUpdateKey::default()
             .with_feature(raise.feature.clone().into())
             .with_max_version_level(raise.to)
-            .with_upgrade_type(UPGRADE)
+            .with_upgrade_type(if raise.to < raise.from { SAFE_DOWNGRADE } else { UPGRADE })
     });
     let timeout_ms = i32::try_from(REQUEST_TIMEOUT.as_millis()).unwrap_or(i32::MAX);
     UpdateFeaturesRequest::default()

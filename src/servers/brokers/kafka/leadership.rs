@@ -101,6 +101,33 @@ impl Leadership {
         .await
     }
 
+    /// Removes all replicas of a topic but the first two.
+    pub(crate) async fn keep_two_replicas(&self, topic: &str) -> Result<(), BrokerError> {
+        let names = [topic.to_owned()];
+        let partitions =
+            poll("read the replicas", || self.agreed_partitions(Topics::Named(&names))).await?;
+        let shorten = |partition: &Partition| {
+            let replicas = partition.replica_nodes.iter().take(2).copied().collect();
+            let reassignment = ReassignablePartition::default().with_replicas(Some(replicas));
+            reassignment.with_partition_index(partition.partition_index)
+        };
+        let moves =
+            BTreeMap::from([(topic.to_owned(), partitions.values().map(shorten).collect())]);
+        poll("remove replicas", || self.request_moves(moves.clone())).await?;
+        self.elect(Topics::Named(&names), |_, partition| {
+            leader(partition).filter(|_| partition.replica_nodes.len() == 2)
+        })
+        .await
+    }
+
+    /// Waits until the leader of each partition is its only in-sync replica.
+    pub(crate) async fn wait_for_lone_replica(&self, topic: &str) -> Result<(), BrokerError> {
+        self.elect(Topics::Named(&[topic.to_owned()]), |_, partition| {
+            leader(partition).filter(|_| partition.isr_nodes.len() == 1)
+        })
+        .await
+    }
+
     /// Waits until all replicas are in sync, and elects the preferred leaders. The controller would
     /// otherwise do so at a time of its own.
     pub(crate) async fn restore(&self) -> Result<(), BrokerError> {

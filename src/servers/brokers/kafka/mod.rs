@@ -10,7 +10,7 @@ pub(crate) mod copies;
 pub(crate) mod creation;
 pub(super) mod external;
 mod failure;
-mod features;
+pub(crate) mod features;
 mod group_configs;
 pub(crate) mod known_settings;
 pub(crate) mod leader;

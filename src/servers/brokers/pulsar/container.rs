@@ -107,6 +107,7 @@ pub(crate) fn server_spec(
         ports,
         member: addresses.member,
         data_path: "/pulsar/data".to_owned(),
+        loses_power: false,
         full_disk: FULL_DISK,
         contents: "/pulsar/lib/*.jar",
         // The admin API reports the version.

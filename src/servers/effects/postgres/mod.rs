@@ -66,7 +66,7 @@ pub fn server_spec(
 ) -> ServerSpec {
     let data_path = String::from("/var/lib/postgresql/tooldata");
     let defaults = [
-        // Only a machine crash loses data without fsync. A killed process does not.
+        // A killed process loses nothing without fsync. A loss of power turns it on again.
         "fsync=off",
         "max_connections=400",
         // A backend must notice a killed worker, or the final reads would wait for its statement.
@@ -102,6 +102,7 @@ pub fn server_spec(
         ports: vec![(addresses.behind_link, PORT)],
         member: None,
         data_path,
+        loses_power: false,
         full_disk: &["No space left on device"],
         contents: "$(readlink -f \"$(command -v postgres)\")",
         attest_command: None,

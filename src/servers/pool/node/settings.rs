@@ -12,9 +12,10 @@ use crate::names::BrokerKind;
 use crate::names::pulsar_node::NodeRole;
 use crate::plan::ServerKey;
 use crate::plan::server_config::is_public;
-use crate::servers::brokers::kafka::known_settings;
+use crate::servers::brokers::kafka::{features, known_settings};
 use crate::servers::brokers::pulsar::PulsarObserver;
 use crate::servers::pool::broker_kind;
+use crate::suite::definition::vocabulary::ELIGIBLE_LEADERS;
 
 /// Enough for the log of a shutdown after the error.
 const LOG_LINES: usize = 200;
@@ -64,6 +65,14 @@ impl Node {
         };
         self.settings.lock().defaults.insert(pin.clone(), defaults);
         Ok(())
+    }
+
+    /// Applies the scenario's level of a Kafka feature, which no broker property can set.
+    pub(in crate::servers::pool) async fn set_feature_levels(&self) -> Result<(), EnvError> {
+        let Some(level) = self.config.key.settings.get(ELIGIBLE_LEADERS) else { return Ok(()) };
+        let address = format!("127.0.0.1:{}", self.config.addresses.observer);
+        let level = level.parse().map_err(read_error)?;
+        features::set_eligible_leaders(&address, level).await.map_err(read_error)
     }
 
     fn is_first_broker(&self) -> bool {

@@ -191,6 +191,10 @@ fn validate_step_values(validator: &mut Validator, route: &YamlPath, step: &Step
         let message = "`lasts` must be greater than zero";
         validator.report(Rule::OutOfBounds, &route.key("lasts"), message);
     }
+    if step.down == Some(Takedown::PowerLoss) {
+        let message = "a schedule cannot cut the power; use a `restart` fault";
+        validator.report(Rule::OutOfBounds, &route.key("down"), message);
+    }
     if step.down == Some(Takedown::Isolated) {
         if step.fault.lost_role().is_some() {
             validator.require_pulsar_cluster(&route.key("down"), "`down: isolated`");

@@ -279,6 +279,7 @@ fn validate_topology_change(
     change: &ControlOverrides,
 ) {
     settings::validate_by_broker(validator, &route.key("settings"), Scope::Unit, &change.settings);
+    settings::validate_by_broker(validator, &route.key("server"), Scope::Server, &change.server);
     for name in change.subscriptions.keys() {
         validator.require_destination(&route.key("subscriptions").key_itself(name), name);
     }

@@ -218,30 +218,45 @@ fn validate_restart(validator: &mut Validator, route: &YamlPath, spec: &RestartS
     require_nonzero_time(validator, route, "down_for", spec.down_for);
     let is_single_node =
         spec.target == RestartTarget::Database || validator.scenario.topology.nodes == 1;
-    if spec.alone_for.is_some() && is_single_node {
+    let key = if spec.last_in_sync { "last_in_sync" } else { "alone_for" };
+    let takes_others = spec.count.is_some() || spec.target == RestartTarget::AllNodes;
+    if spec.freezes_followers() && is_single_node {
         let target = serialized_name(&spec.target);
-        let message = format!("`alone_for` requires more than one {target} node");
-        let help = "add `nodes: 3` to the topology, or remove `alone_for`";
-        validator.report_with_help(Rule::NobodyLeft, &route.key("alone_for"), message, help);
-    } else if spec.alone_for.is_some() && validator.runs_on(BrokerKind::Pulsar) {
-        let message = "`alone_for` freezes followers, which a Pulsar broker does not have";
-        let help = "remove `alone_for`, or use `brokers: [kafka]`";
-        validator.report_with_help(Rule::BrokerCannot, &route.key("alone_for"), message, help);
+        let message = format!("`{key}` requires more than one {target} node");
+        let help = format!("add `nodes: 3` to the topology, or remove `{key}`");
+        validator.report_with_help(Rule::NobodyLeft, &route.key(key), message, help);
+    } else if spec.freezes_followers() && validator.runs_on(BrokerKind::Pulsar) {
+        let message = format!("`{key}` freezes followers, which a Pulsar broker does not have");
+        let help = format!("remove `{key}`, or use `brokers: [kafka]`");
+        validator.report_with_help(Rule::BrokerCannot, &route.key(key), message, help);
+    } else if spec.freezes_followers() && takes_others
+        || spec.last_in_sync && spec.alone_for.is_some()
+    {
+        let message = format!("`{key}` takes down only the leader");
+        let help = "use `target: broker`, and only one of `alone_for`, `last_in_sync` and `count`";
+        validator.report_with_help(Rule::OutOfBounds, &route.key(key), message, help);
     }
     validate_restarted_nodes(validator, route, spec);
 }
 
-/// Only a Pulsar cluster has several roles, and can lose or isolate several nodes at once.
+/// Only a Pulsar cluster has several roles, and can isolate a node.
 fn validate_restarted_nodes(validator: &mut Validator, route: &YamlPath, spec: &RestartSpec) {
     if spec.target == RestartTarget::Coordinator {
         let is_cluster =
             validator.scenario.topology.nodes > 1 && !validator.runs_on(BrokerKind::Pulsar);
-        let has_other_key = spec.count.is_some() || spec.alone_for.is_some();
+        let has_other_key = spec.count.is_some() || spec.freezes_followers();
         if !is_cluster || has_other_key || spec.how == Takedown::Isolated {
             let message =
                 "`target: coordinator` stops, kills or pauses one node of a Kafka cluster";
             let help = "use `brokers: [kafka]` and `nodes: 3`, without `count` or `alone_for`";
             validator.report_with_help(Rule::BrokerCannot, &route.key("target"), message, help);
+        }
+        return;
+    }
+    if spec.target == RestartTarget::AllNodes {
+        if spec.count.is_some() || spec.how == Takedown::Isolated {
+            let message = "`target: all_nodes` takes neither `count` nor `how: isolated`";
+            validator.report(Rule::OutOfBounds, &route.key("target"), message);
         }
         return;
     }
@@ -255,10 +270,11 @@ fn validate_restarted_nodes(validator: &mut Validator, route: &YamlPath, spec: &
     };
     let Some(role) = spec.target.node_role() else {
         let message = format!("{written} does not apply to the database");
-        let help = "use it only with a node of a Pulsar cluster";
+        let help = "use it only with a node of a cluster";
         return validator.report_with_help(Rule::OutOfBounds, &route.key(key), message, help);
     };
-    if validator.require_pulsar_cluster(&route.key(key), &written)
+    let counts_brokers = key == "count" && validator.scenario.topology.nodes > 1;
+    if (counts_brokers || validator.require_pulsar_cluster(&route.key(key), &written))
         && let Some(count) = spec.count
     {
         let max = role.count(validator.scenario.topology.nodes).into();

@@ -82,7 +82,7 @@ pub(in crate::servers::brokers::pulsar) fn process(
     let role = PulsarNode::numbered(member.number).role;
     let (config_file, config, memory) = match role {
         // The command that initialises the metadata runs in this container too.
-        NodeRole::ZooKeeper => ("zookeeper.conf", owned(&ZOOKEEPER_CONFIG).collect(), "-Xmx96m"),
+        NodeRole::ZooKeeper => ("zookeeper.conf", zookeeper_config(settings), "-Xmx96m"),
         NodeRole::Bookie => {
             let memory = "-Xmx96m -XX:MaxDirectMemorySize=96m";
             ("bookkeeper.conf", bookie_config(member, settings)?, memory)
@@ -99,6 +99,11 @@ pub(in crate::servers::brokers::pulsar) fn process(
     };
     let variables = vec![("PULSAR_MEM", memory)];
     Ok(Process { arguments: role.command(), config_file, config, variables, ports })
+}
+
+fn zookeeper_config(settings: &Config) -> Config {
+    let value = |key: &str, default: &str| settings.get(key).map_or(default, |set| set).to_owned();
+    ZOOKEEPER_CONFIG.iter().map(|(key, default)| ((*key).to_owned(), value(key, default))).collect()
 }
 
 fn bookie_config(member: &ClusterMember, settings: &Config) -> Result<Config, InvalidSetting> {

@@ -1,0 +1,43 @@
+# yaml-language-server: $schema=../../fixtures/schemas/fragments.schema.json
+# Definitions shared by the scenarios with a loss of power.
+kind: fragments
+fragments:
+  synced: &synced
+    kafka: {log.flush.interval.messages: 1}
+    pulsar: {journalSyncData: true}
+  unsynced: &unsynced
+    # Kafka's default is the largest number, which means never.
+    kafka: {log.flush.interval.messages: 1000000000}
+    pulsar: {journalSyncData: false}
+  twenty-events: &twenty-events {events: 20, keys: 5, payload_bytes: 256}
+  # No worker runs while the power is off, so none can repair a loss with a retry.
+  publish-then-read: &publish-then-read
+    - {name: publish, start: [producer], until: {exited: producer}}
+    - {name: outage, until: {exited: producer}}
+    - {name: read, start: [consumer], until: drained}
+  # For an expected loss. The last event comes after it, and shows that the consumer would get them.
+  one-more-event: &one-more-event {events: 12, keys: 5, payload_bytes: 256, marked: [12]}
+  early-and-late: &early-and-late
+    # A prime number of single messages, so that a sync of every few leaves some unsynced.
+    early:
+      role: producer
+      publishes: {events: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]}
+      options: {kafka: {publish_every_ms: 50}}
+    late: {role: producer, publishes: {events: [12]}}
+    consumer: {role: consumer, pattern: inbox, destination: billing}
+  publish-twice: &publish-twice
+    - {name: publish, start: [early], until: {exited: early}}
+    - {name: outage, until: {exited: early}}
+    - {name: read, start: [consumer, late], until: drained}
+  early-ones-lost: &early-ones-lost
+    - confirmed: {of: all, count: {exactly: 1}}
+    - lost: {of: unmarked}
+    - effects: {of: marked, count: {exactly: 1}}
+  all-nodes-lose-power: &all-nodes-lose-power
+    - restart: {id: power, target: all_nodes, how: power_loss, in_phase: outage, down_for: 500 ms}
+  nothing-lost: &nothing-lost
+    - confirmed: {of: all, count: {exactly: 1}}
+    - effects: {of: all, count: {exactly: 1}}
+    - drained: {}
+    - conserved: {}
+  power-limits: &power-limits {deadline_s: 300, deliveries: 200}

@@ -1,0 +1,160 @@
+# yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
+# Every node of the broker loses power. These run only if they are selected.
+kind: suite
+property: power
+include: [../fragments/billing.yaml, ../fragments/cluster.yaml, ../fragments/power.yaml]
+scenarios:
+  - id: default-settings
+    title: A server that does not sync loses confirmed messages with its power
+    about: >
+      Eleven messages are confirmed, and the only node loses power. By default, Kafka and a standalone
+      Pulsar confirm a message before it is on the disk. The scenario passes whether or not they are
+      lost, and says which. With your own server configuration, a loss fails it.
+    clauses: [PWR-2]
+    level: informational
+    hazard: true
+    brokers: [pulsar, kafka]
+    topology: *one-destination
+    workload: *one-more-event
+    workers: *early-and-late
+    phases: *publish-twice
+    faults: *all-nodes-lose-power
+    checks: *early-ones-lost
+    limits: *power-limits
+    controls:
+      - id: synced
+        defect: wrong_setting
+        change: {server: *synced}
+        caught_by: lost
+        strikes: unmarked
+
+  - id: synced-messages
+    title: Confirmed messages survive a power loss of a server that syncs
+    about: >
+      The server syncs each message before it confirms it, and then loses power. A consumer that starts
+      afterwards gets every event.
+    clauses: [PWR-2]
+    level: informational
+    brokers: [pulsar, kafka]
+    topology: {<<: *one-destination, server: *synced}
+    workload: *twenty-events
+    workers: &workers
+      producer: {role: producer}
+      consumer: *inbox-consumer
+    phases: *publish-then-read
+    faults: *all-nodes-lose-power
+    checks: *nothing-lost
+    limits: *power-limits
+    controls:
+      - id: unsynced
+        defect: wrong_setting
+        change: {server: *unsynced}
+        caught_by: effects
+        strikes: all
+
+  - id: synced-acks
+    title: Confirmed ACKs survive a power loss of a server that syncs
+    about: >
+      A consumer acknowledges twenty events and stops, and the server loses power. The next consumer
+      gets none of them again. Syncing the topic alone is not enough: Kafka keeps offsets in another
+      topic, and Pulsar by default stores ACKs only once a second.
+    clauses: [PWR-2]
+    level: informational
+    brokers: [pulsar, kafka]
+    topology:
+      <<: *one-destination
+      server: *synced
+      settings:
+        kafka: {flush.messages: 1}
+        pulsar:
+          persistence: >-
+            {"bookkeeperEnsemble": 1, "bookkeeperWriteQuorum": 1, "bookkeeperAckQuorum": 1,
+            "managedLedgerMaxMarkDeleteRate": 0.0}
+    # Pulsar stores the first ACK at once.
+    workload: {<<: *twenty-events, marked: [1]}
+    workers:
+      producer: {role: producer}
+      first: *inbox-consumer
+      second: *inbox-consumer
+    phases:
+      - {name: handle, start: [first, producer], until: drained, stop: [first]}
+      - {name: outage, until: {exited: producer}}
+      - {name: again, start: [second], until: drained}
+    faults: *all-nodes-lose-power
+    checks:
+      - deliveries: {of: unmarked, count: {exactly: 1}}
+      - effects: {of: all, count: {exactly: 1}}
+      - drained: {}
+      - conserved: {}
+    limits: *power-limits
+    controls:
+      - id: unsynced-acks
+        defect: wrong_setting
+        change:
+          server:
+            kafka: {log.flush.interval.messages: 1000000000}
+            pulsar: {managedLedgerCursorPositionFlushSeconds: 3600}
+          settings:
+            pulsar:
+              persistence: >-
+                {"bookkeeperEnsemble": 1, "bookkeeperWriteQuorum": 1, "bookkeeperAckQuorum": 1,
+                "managedLedgerMaxMarkDeleteRate": 0.001}
+        caught_by: deliveries
+        strikes: unmarked
+
+  - id: synced-dead-letters
+    title: Dead letters survive a power loss of a server that syncs
+    about: >
+      A consumer publishes a poison event to the DLQ, acknowledges it and stops. The server then loses
+      power, and still has the dead letter.
+    clauses: [PWR-2]
+    level: informational
+    brokers: [pulsar, kafka]
+    topology:
+      <<: *one-destination
+      server: *synced
+      dead_letter: {topic: created, subscription: created}
+    workload: {events: 5, keys: 5, payload_bytes: 256, poison: [3]}
+    workers:
+      producer: {role: producer}
+      consumer:
+        <<: *inbox-consumer
+        handler: [{of: poison, does: fail}]
+        dead_letter: {mode: application, max_deliveries: 1, on_failure: retry}
+    phases:
+      - {name: handle, start: [consumer, producer], until: drained, stop: [consumer]}
+      - {name: outage, until: {exited: producer}}
+    faults: *all-nodes-lose-power
+    checks:
+      - dead_letters: {of: poison, copies: {at_least: 1}, fidelity: payload_and_properties}
+      - effects: {of: healthy, count: {exactly: 1}}
+      - conserved: {}
+    limits: *power-limits
+    controls:
+      - id: unsynced
+        defect: wrong_setting
+        change: {server: *unsynced}
+        caught_by: dead_letters
+        strikes: poison
+
+  - id: all-of-a-cluster
+    title: A Pulsar cluster keeps confirmed messages through a power loss of all nodes
+    about: >
+      ZooKeeper, the bookies and the brokers lose power together. Unlike a standalone server, a bookie
+      syncs its journal by default.
+    clauses: [PWR-2]
+    level: informational
+    brokers: [pulsar]
+    topology: *cluster
+    workload: *twenty-events
+    workers: *workers
+    phases: *publish-then-read
+    faults: *all-nodes-lose-power
+    checks: *nothing-lost
+    limits: *power-limits
+    controls:
+      - id: unsynced
+        defect: wrong_setting
+        change: {server: {pulsar: {journalSyncData: false}}}
+        caught_by: effects
+        strikes: all
