@@ -141,6 +141,12 @@ deviations:
     reason: "A consumer with a retry topic cannot acknowledge a chunked message"
     url: "https://github.com/apache/pulsar-client-go/blob/v0.21.0/pulsar/consumer_multitopic.go"
     occurs: always
+  - scenarios: ["dead-letter/killed-in-transaction"]
+    check: dead_letters
+    for: {client: "pulsar-client-go", versions: "0.20.0 || 0.22.0"}
+    reason: "Consumers receive the messages of a transaction that this client aborts"
+    url: "https://github.com/apache/pulsar-client-go/issues/1498"
+    occurs: always
   - scenarios: ["reports/b14-*", "reports/b16-*", "client/pulsar-dlq-batch-*", "client/pulsar-dlq-zipped-*"]
     check: dead_letters
     for: {client: "pulsar-client-python", versions: ">=3.3.0, <=3.13.0"}

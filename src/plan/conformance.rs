@@ -94,8 +94,8 @@ impl ConformanceProfile {
             && tests_implementation
             && needs_only_basic_workers(spec)
             && !changes_environment(spec, self.broker)
-            // A server that conforms need not consist of Apache Pulsar's roles. So a cluster is used
-            // only to show that data survives its nodes.
+            // A server that conforms need not consist of Apache Pulsar's roles. So a cluster is
+            // used only to show that data survives its nodes.
             && (self.broker == BrokerKind::Kafka
                 || spec.topology.nodes == 1
                 || covers(&["PRO-1", "PWR-1", "PWR-2"]))

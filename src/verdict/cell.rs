@@ -48,6 +48,20 @@ impl Verdict {
         }
     }
 
+    fn unsupported(MissingCapability { capability, reason, .. }: &MissingCapability) -> Self {
+        Self::new(Outcome::Unsupported, format!("requires {capability}: {reason}"))
+    }
+
+    /// Set for a hazard with a loss of power, which passes whether or not it loses events.
+    fn hazard_outcome(&self, cell: &Cell, subject: &JudgedUnit<'_>) -> Option<HazardOutcome> {
+        let outcome = match self.expected_loss {
+            Some(_) => HazardOutcome::Occurred,
+            None => HazardOutcome::Prevented,
+        };
+        let is_power_hazard = cell.hazard && subject.unit.server.loses_power;
+        (is_power_hazard && self.outcome == Outcome::Pass).then_some(outcome)
+    }
+
     fn prepend_pass_rate(&mut self, rate: &RateReport) {
         let percent = rate.proven_per_mille / 10;
         let tenths = rate.proven_per_mille % 10;
@@ -60,6 +74,9 @@ impl Verdict {
 
     /// Adds what a reader should know about the conditions of the run.
     fn add_notes(&mut self, cell: &Cell, subject: &JudgedUnit<'_>, caveats: &[Caveat]) {
+        if self.outcome == Outcome::Inconclusive {
+            return;
+        }
         if self.outcome == Outcome::Fail
             && let Some(nearest_fault) = &subject.details.nearest_fault
         {
@@ -86,28 +103,20 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
     let details = subject.map(|subject| subject.details.clone()).unwrap_or_default();
     let (controls, control_problem) = judge_controls(cell, units, run);
     let known = KnownIssues::for_cell(cell, subject, run);
-    let obstacle = incomplete_sweep(cell, units).or(control_problem);
-    let obstacle = obstacle.or_else(|| questions::obstacle(cell, units));
+    let obstacle = obstacle(cell, units, control_problem);
     let unsupported = cell.unsupported.clone().or_else(|| missing_power_control(subject?));
-    let mut verdict = match &unsupported {
-        Some(MissingCapability { capability, reason, .. }) => {
-            Verdict::new(Outcome::Unsupported, format!("requires {capability}: {reason}"))
-        }
-        None => decide(cell, units, obstacle, &known, &details.anomalies)
-            .unwrap_or_else(Verdict::inconclusive),
-    };
+    let decided = || decide(cell, units, obstacle, &known, &details.anomalies);
+    let decided = unsupported.as_ref().map(Verdict::unsupported).map_or_else(decided, Ok);
+    let mut verdict = decided.unwrap_or_else(Verdict::inconclusive);
     let setup_failure = verdict.setup_failure;
     let notes = CellNotes { setup_failure, ..CellNotes::of(cell, units, verdict.outcome) };
-    if let Some(subject) = subject
-        && verdict.outcome != Outcome::Inconclusive
-        && fault_free_failure.is_none()
-    {
+    if let Some(subject) = subject.filter(|_| fault_free_failure.is_none()) {
         verdict.add_notes(cell, subject, &notes.caveats);
     }
     verdict.reason += &notes.refusals.to_clause();
     let rate = known.as_ref().ok().and_then(|known| repetitions.report(&known.excused_checks()));
     let rate = rate.filter(|_| fault_free_failure.is_none());
-    let cuts_power = subject.is_some_and(|subject| subject.unit.server.loses_power);
+    let hazard_outcome = subject.and_then(|subject| verdict.hazard_outcome(cell, subject));
     let subject_runs = cell.subject_ids().filter_map(|id| run.units.get(id));
     let waits = subject.iter().flat_map(|subject| &subject.unit.waits);
     CellReport {
@@ -133,15 +142,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         outcome: verdict.outcome,
         cause: verdict.cause,
         reason: verdict.reason,
-        hazard_outcome: (cell.hazard && cuts_power && verdict.outcome == Outcome::Pass).then(
-            || {
-                if verdict.expected_loss.is_some() {
-                    HazardOutcome::Occurred
-                } else {
-                    HazardOutcome::Prevented
-                }
-            },
-        ),
+        hazard_outcome,
         hazard_shown: verdict.expected_loss,
         unsupported,
         anomalies: details.anomalies,
@@ -149,9 +150,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         counts: details.counts,
         ages: details.durations,
         faults: subject.map(|subject| subject.faults.clone()).unwrap_or_default(),
-        findings: subject
-            .map(|subject| findings_and_notices(cell, subject, units))
-            .unwrap_or_default(),
+        findings: subject.map_or_default(|subject| findings_and_notices(cell, subject, units)),
         controls,
         known: known.map(|known| known.issues).unwrap_or_default(),
         expectations: cell.expectations.iter().map(expectation_report).collect(),
@@ -162,6 +161,15 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         reproduce: rerun_command(cell, run),
         notes,
     }
+}
+
+/// The first reason why the cell cannot pass, although its subject may have.
+fn obstacle(
+    cell: &Cell,
+    units: &JudgedUnits<'_>,
+    control_problem: Option<EvidenceProblem>,
+) -> Option<EvidenceProblem> {
+    incomplete_sweep(cell, units).or(control_problem).or_else(|| questions::obstacle(cell, units))
 }
 
 /// Only the boot of a server shows whether the engine can cut its power.

@@ -62,7 +62,7 @@ pub(super) fn shows_forbidden_loss(cell: &Cell, check: &str) -> bool {
     !cell.prevented_by.is_empty() && EXPECTING_LOSS.contains(&check)
 }
 
-/// Whether a check of a hazard has found any of its loss. After a loss of power, that can be a part.
+/// Whether the check of a hazard has found its loss, or a part of it.
 pub(super) fn shows_loss(subject: &JudgedUnit<'_>, finding: &Finding) -> bool {
     let is_partial = finding.result == FindingResult::Violated
         && finding.check == "lost"

@@ -42,8 +42,8 @@ pub struct RestartSpec {
     /// leader goes down earlier if it has acknowledged every event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alone_for: Option<DurationSpec>,
-    /// Kafka clusters only: the leader goes down as the last in-sync replica. The source topic keeps
-    /// only one other replica, which is paused until then, so that the controllers keep a majority.
+    /// Kafka clusters only: the leader goes down as the last in-sync replica. The source topic
+    /// keeps only one other replica, which is paused until then, so most controllers run on.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub last_in_sync: bool,
 }

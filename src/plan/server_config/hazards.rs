@@ -13,6 +13,7 @@ struct Hazard {
     broker: BrokerKind,
     /// The check that expects the loss.
     check: &'static str,
+    needs_power_loss: bool,
     applies: fn(&Unit) -> bool,
     prevented_by: &'static [&'static str],
     reason: &'static str,
@@ -23,15 +24,18 @@ const HAZARDS: [Hazard; 4] = [
     Hazard {
         broker: BrokerKind::Kafka,
         check: "lost",
-        applies: |unit| unit.server.loses_power,
+        needs_power_loss: true,
+        applies: has_only_user_settings,
         prevented_by: &["log.flush.interval.messages=1"],
         reason: "Kafka confirms a message before it is synced, and relies on its replicas",
-        url: "https://kafka.apache.org/42/operations/hardware-and-os/#application-vs-os-flush-management",
+        url: "https://kafka.apache.org/42/operations/hardware-and-os/\
+              #application-vs-os-flush-management",
     },
     Hazard {
         broker: BrokerKind::Pulsar,
         check: "lost",
-        applies: |unit| unit.server.loses_power,
+        needs_power_loss: true,
+        applies: has_only_user_settings,
         prevented_by: &["journalSyncData=true", "journalWriteData=true"],
         reason: "a bookie that does not sync its journal confirms messages that are only in memory",
         url: "https://pulsar.apache.org/docs/4.2.x/concepts-architecture-overview/#journal-storage",
@@ -39,6 +43,7 @@ const HAZARDS: [Hazard; 4] = [
     Hazard {
         broker: BrokerKind::Pulsar,
         check: "unretained",
+        needs_power_loss: false,
         // A namespace's own policy replaces the defaults of the broker.
         applies: |unit| !unit.overrides_setting("retention"),
         prevented_by: &["defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1"],
@@ -48,6 +53,7 @@ const HAZARDS: [Hazard; 4] = [
     Hazard {
         broker: BrokerKind::Kafka,
         check: "lost",
+        needs_power_loss: false,
         applies: |unit| unit.topology.has_broker_dlq() && !unit.topology.creates_dlq_topic(),
         prevented_by: &["errors.deadletterqueue.auto.create.topics.enable=true"],
         reason: "a share group discards its dead letters while their topic is missing",
@@ -56,14 +62,18 @@ const HAZARDS: [Hazard; 4] = [
     },
 ];
 
+fn has_only_user_settings(unit: &Unit) -> bool {
+    unit.server.settings.is_empty()
+}
+
 impl Hazard {
     fn is_shown_by(&self, unit: &Unit) -> bool {
         let mut keys = self.prevented_by.iter().filter_map(|setting| setting.split('=').next());
-        // Any scenario with a loss of power can fail for these settings.
-        let can_show =
-            unit.server.loses_power || unit.checks.iter().any(|check| check.name() == self.check);
+        // A loss of power can also fail a scenario that expects no loss.
+        let has_check = unit.checks.iter().any(|check| check.name() == self.check);
         unit.broker == self.broker
-            && can_show
+            && unit.server.loses_power == self.needs_power_loss
+            && (has_check || self.needs_power_loss)
             && (self.applies)(unit)
             && !keys.any(|key| unit.overrides_setting(key))
     }

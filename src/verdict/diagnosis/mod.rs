@@ -189,13 +189,7 @@ pub(crate) fn diagnose(
             return Diagnosis { symptom: Symptom::Lost, cause: Some(cause), ..diagnosis };
         }
         diagnosis.blame = Blame::for_stall(&history).filter(|_| unit.is_pipeline());
-        let own_trace = diagnosis.service().map(|service| trace.restricted_to(&[service]));
-        let trace = own_trace.unwrap_or(trace);
-        let stall = Stall::find(&trace, &cell.findings);
-        let of_client = || outages::of_stall(&unit.faults, &trace, stall.event.as_deref());
-        diagnosis.cause = refusal.or_else(of_client).or_else(|| stall.cause(&trace));
-        diagnosis.stall = Some(stall);
-        return diagnosis;
+        return explain_stall(diagnosis, unit, cell, trace, refusal);
     }
     if diagnosis.symptom.is_about_rows() && !unit.is_overlap() {
         diagnosis = explain_rows(diagnosis, unit, cell, &trace, fault_free.as_ref(), tables);
@@ -218,6 +212,22 @@ pub(crate) fn diagnose(
         diagnosis.cause = Some(LikelyCause { targets, ..refusal });
     }
     diagnosis
+}
+
+/// `refusal` is a request that a server refused, which comes before any other cause.
+fn explain_stall(
+    diagnosis: Diagnosis,
+    unit: &Unit,
+    cell: &CellReport,
+    trace: Trace<'_>,
+    refusal: Option<LikelyCause>,
+) -> Diagnosis {
+    let own_trace = diagnosis.service().map(|service| trace.restricted_to(&[service]));
+    let trace = own_trace.unwrap_or(trace);
+    let stall = Stall::find(&trace, &cell.findings);
+    let of_client = || outages::of_stall(&unit.faults, &trace, stall.event.as_deref());
+    let cause = refusal.or_else(of_client).or_else(|| stall.cause(&trace));
+    Diagnosis { cause, stall: Some(stall), ..diagnosis }
 }
 
 fn has_failed(cell: &CellReport, check: &str) -> bool {

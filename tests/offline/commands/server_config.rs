@@ -107,11 +107,19 @@ fn only_a_hazard_that_the_brokers_settings_decide_must_not_lose_messages() {
         let output = run_with("", &line);
         let plan: Plan = serde_json::from_str(&output.expect_exit_code(0).stdout).unwrap();
         let cells = plan.cells.into_iter().filter(|cell| !cell.prevented_by.is_empty());
-        let explained = cells.inspect(|cell| assert_eq!(cell.known.len(), 1, "{}", cell.id));
+        let explained = cells
+            .inspect(|cell| assert_eq!(cell.known.len(), usize::from(cell.hazard), "{}", cell.id));
         Vec::from_iter(explained.map(|cell| cell.scenario))
     };
     assert_eq!(preventable(""), [""; 0]);
-    let on_pulsar = ["cluster/missing-dlq-subscription", "dead-letter/missing-subscription"];
+    let on_pulsar = [
+        "cluster/missing-dlq-subscription",
+        "dead-letter/missing-subscription",
+        "power/default-settings",
+        "power/all-of-a-cluster",
+        "power/one-bookie",
+    ];
     assert_eq!(preventable("--server-config broker.conf"), on_pulsar);
-    assert_eq!(preventable("--server-config new.properties"), ["share-groups/dlq-missing"]);
+    let on_kafka = ["power/default-settings", "power/one-broker", "share-groups/dlq-missing"];
+    assert_eq!(preventable("--server-config new.properties"), on_kafka);
 }

@@ -69,6 +69,24 @@ fn server_restarted(probe_error: &str) -> Event {
 }
 
 #[test]
+fn power_loss_is_confirmed_only_if_it_dropped_the_canary() {
+    let judge_with = |canary: Option<bool>| {
+        let cut =
+            |dropped_canary| fault_step("f", FaultStage::PowerCut { node: None, dropped_canary });
+        let mut events = vec![phase_trigger(), server_killed()];
+        events.extend(canary.map(cut));
+        events.extend([server_restarted("connection refused"), healed("f")]);
+        judge_restart(Takedown::PowerLoss, events)
+    };
+    assert_eq!(judge_with(Some(true)).outcome, Outcome::Pass);
+    for (canary, reason) in [(Some(false), "before the power was cut"), (None, "was not cut")] {
+        let report = judge_with(canary);
+        assert_eq!(report.outcome, Outcome::Inconclusive);
+        assert!(report.reason.contains(reason), "{}", report.reason);
+    }
+}
+
+#[test]
 fn killed_server_must_stay_down_and_be_restarted_once() {
     let restarted = || server_restarted("connection refused");
     let judge_with_last_start = |started_at: &str| {

@@ -74,8 +74,8 @@ impl Disk {
         Ok(Self { helper_id: id.to_owned(), helper_pid, streams: streams.into() })
     }
 
-    /// The options of Docker's local driver. The path leads through the helper, so that it ends with
-    /// the disk: `/dev/loopN` could later be the device of another program.
+    /// The options of Docker's local driver. The path leads through the helper, so that it ends
+    /// with the disk: `/dev/loopN` could later be the device of another program.
     pub(super) fn volume_options(&self) -> HashMap<String, String> {
         let device = format!("/proc/{}/root/dev/disk", self.helper_pid);
         let options = [("type", String::from("ext4")), ("device", device)];
