@@ -114,7 +114,7 @@ fn a_gap_of_all_selected_clients_is_left_out_and_not_attributed_to_the_broker() 
         let plan = plan(&request("kafka.broker", &[worker]));
         assert!(plan.cells.iter().all(is_supported), "{worker}");
         let is_left_out = plan.left_out.iter().any(|gap| gap.word == "a client with share_groups");
-        assert_eq!(is_left_out, worker != "java", "{worker}");
+        assert_eq!(is_left_out, matches!(worker, "rust" | "node"), "{worker}");
     }
 }
 

@@ -232,7 +232,7 @@ mod tests {
         restart.before_phase("flow", &unit).await.expect("frozen");
         assert_eq!(unit.calls(), ["down Paused", "state"]);
         restart.during_phase("flow", &unit).await.expect("a receipt");
-        let calls = ["state", "down Killed", "state", "back Paused", "ask", "back Killed", "probe"];
+        let calls = ["state", "down Killed", "ask", "state", "back Paused", "back Killed", "probe"];
         assert_eq!(unit.calls()[2..], calls);
     }
 
@@ -270,7 +270,7 @@ mod tests {
         let hold = restart.on_frame_held(&process, &[], &unit);
         let (restarted, released) = tokio::join!(restart.during_phase("flow", &unit), hold);
         restarted.and(released).expect("a receipt");
-        let expected = ["state", "down Killed", "release", "ask", "back Killed", "probe"];
+        let expected = ["state", "down Killed", "ask", "release", "back Killed", "probe"];
         assert_eq!(unit.calls(), expected);
     }
 }

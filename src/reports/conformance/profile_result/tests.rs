@@ -20,7 +20,7 @@ const MANDATORY: &str = "at-least-once/ack-lost";
 const OPTIONAL: &str = "share-groups/lock-expires";
 /// The reference of a manifest's `lacks` entry, and that of any other gap.
 const SOURCE: &str = "https://example.org";
-const MANUAL: &str = "docs/page.md";
+const MANUAL: &str = "docs/running/images.md";
 
 /// A report in which every supported cell passed.
 pub(crate) fn passing_report(plan: &Plan) -> RunReport {
