@@ -4,6 +4,9 @@ use super::server_features;
 use crate::suite::definition::manifest::{ClientManifest, MissingCapability};
 use crate::suite::definition::vocabulary::is_url;
 
+/// The capability of an engine that can provide a disk which loses power.
+pub(crate) const POWER_CONTROL: &str = "power control";
+
 /// The party that lacks a capability.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Gap {

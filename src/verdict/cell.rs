@@ -21,6 +21,7 @@ use crate::evidence::event::AttestedComponent;
 use crate::names::identity::UnitId;
 use crate::names::setup_failure::SetupFailure;
 use crate::names::{Cause, EvidenceSource, Outcome, ServerKind};
+use crate::plan::gap::POWER_CONTROL;
 use crate::plan::{Cell, ClientPin, Expectation};
 use crate::suite::definition::manifest::MissingCapability;
 
@@ -176,7 +177,7 @@ fn obstacle(
 fn missing_power_control(subject: &JudgedUnit<'_>) -> Option<MissingCapability> {
     let problem = subject.invalidating_problem()?;
     (problem.setup_failure == Some(SetupFailure::NoPowerControl)).then(|| MissingCapability {
-        capability: String::from("power control"),
+        capability: String::from(POWER_CONTROL),
         reason: problem.reason.clone(),
         url: String::from("docs/suites/power-loss.md"),
     })

@@ -46,8 +46,8 @@ pub(super) fn of_cell(cell: &Cell, units: &JudgedUnits<'_>) -> Vec<UsedConfig> {
             pin: pin.clone(),
             upgraded_from: Some(unit.server.pin.clone()).filter(|first| first != pin),
             overridden: keys_where(&|key, value| {
-                unit.overrides_setting(key)
-                    && unit.server.settings.get(key).is_none_or(|own| own != value)
+                let is_overridden = unit.overrides_setting(key) || unit.server.stops_timer(key);
+                is_overridden && unit.server.settings.get(key).is_none_or(|own| own != value)
             }),
             lowered: config.applied.iter().filter_map(lower).collect(),
             unknown: unknown.map(|keys| keys.iter().cloned().collect()),
@@ -96,8 +96,8 @@ pub(super) fn unaccepted_loss(
 /// failure if it depends on the user's settings, or on whether the server syncs by default.
 pub(super) fn unmet_losses<'a>(cell: &Cell, subject: &'a JudgedUnit<'_>) -> Vec<&'a Finding> {
     let server = &subject.unit.server;
-    if !cell.hazard || cell.only_control || !server.loses_power && server.configs().next().is_none()
-    {
+    let has_user_settings = server.configs().next().is_some() && !subject.unit.database.loses_power;
+    if !cell.hazard || cell.only_control || !(server.loses_power || has_user_settings) {
         return Vec::new();
     }
     let failed = subject.findings.iter().filter(|one| one.result == FindingResult::Violated);

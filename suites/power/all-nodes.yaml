@@ -9,7 +9,7 @@ scenarios:
     about: >
       Eleven messages are confirmed, and the only node loses power. By default, Kafka and a standalone
       Pulsar confirm a message before it is on the disk. The scenario passes whether or not they are
-      lost, and says which. With your own server configuration, a loss fails it.
+      lost, and says which. With your own server configuration, a loss fails a run of only `power`.
     clauses: [PWR-2]
     level: informational
     hazard: true
@@ -25,6 +25,29 @@ scenarios:
       - id: synced
         defect: wrong_setting
         change: {server: *synced}
+        caught_by: lost
+        strikes: unmarked
+
+  - id: default-cluster
+    title: Replicas that do not sync lose confirmed messages if all lose power
+    about: >
+      Three Kafka brokers confirm eleven messages, and lose power together. No replica has them on its
+      disk. The scenario passes whether or not they are lost, and says which.
+    clauses: [PWR-2]
+    level: informational
+    hazard: true
+    brokers: [kafka]
+    topology: *cluster
+    workload: *one-more-event
+    workers: *early-and-late
+    phases: *publish-twice
+    faults: *all-nodes-lose-power
+    checks: *early-ones-lost
+    limits: *power-limits
+    controls:
+      - id: synced
+        defect: wrong_setting
+        change: {server: {kafka: {log.flush.interval.messages: 1}}}
         caught_by: lost
         strikes: unmarked
 

@@ -6,7 +6,6 @@ mod files;
 mod hazards;
 mod obstacles;
 mod reasons;
-#[cfg(feature = "servers")]
 mod syncing;
 #[cfg(test)]
 mod tests;
@@ -23,8 +22,7 @@ pub(crate) use self::files::{ConfigError, ConfigFiles, FileError};
 pub(crate) use self::reasons::is_public;
 pub(crate) use self::reasons::{Reason, affects_delivery};
 pub(crate) use self::types::is_bookie_setting;
-use super::conformance::ConformanceProfile;
-use super::{Plan, ServerKey};
+use super::{Plan, ServerKey, UnitRole};
 use crate::checks::spec::swap::ServerUpgradePath;
 use crate::names::{BrokerKind, pulsar_node};
 
@@ -121,17 +119,23 @@ pub(crate) fn apply(
             server.configs.insert(pin.clone(), config);
         }
     }
-    // A conformance report says what a broker survives, and a documented loss is no failure there.
-    let is_conformance = ConformanceProfile::named(&plan.profile).is_some();
+    let selects_power_loss = has_only_power_losses(&plan);
     for cell in &mut plan.cells {
         let Some(subject) = plan.units.iter().find(|unit| unit.id == cell.subject) else {
             continue;
         };
         match obstacles::find(subject) {
             Some(lack) => cell.mark_unsupported(lack),
-            None if is_conformance && subject.server.loses_power => {}
+            // Most clusters rely on their replicas, and accept a loss of all nodes.
+            None if cell.hazard && subject.server.loses_power && !selects_power_loss => {}
             None => hazards::forbid_preventable_loss(cell, subject),
         }
     }
     Ok(plan.without_unused_units())
+}
+
+/// Whether the user has asked for a loss of power, and not for a wider selection that includes one.
+fn has_only_power_losses(plan: &Plan) -> bool {
+    let mut subjects = plan.units.iter().filter(|unit| unit.role == UnitRole::Subject);
+    subjects.all(|unit| unit.server.loses_power || unit.database.loses_power)
 }

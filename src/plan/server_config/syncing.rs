@@ -1,6 +1,6 @@
 //! The settings of a server that loses power, which decide what it syncs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::names::ServerKind;
 use crate::plan::ServerKey;
@@ -18,6 +18,23 @@ impl ServerKey {
             settings.extend(self.settings.clone());
         }
         settings
+    }
+
+    /// As `name=value`, the scenario's settings, and the user's that decide whether it syncs.
+    pub(crate) fn chosen_settings(&self) -> BTreeSet<String> {
+        const KEYS: [&str; 3] =
+            ["log.flush.interval.messages", "journalSyncData", "journalWriteData"];
+        let mut settings = self.settings.clone();
+        if self.loses_power && self.configs.contains_key(&self.pin) {
+            settings.extend(
+                self.boot_settings().into_iter().filter(|(key, _)| KEYS.contains(&key.as_str())),
+            );
+        }
+        settings.iter().map(|(name, value)| format!("{name}={value}")).collect()
+    }
+
+    pub(crate) fn stops_timer(&self, key: &str) -> bool {
+        self.loses_power && self.stopped_sync_timers().iter().any(|(timer, _)| *timer == key)
     }
 
     /// Upstream's values, in place of those that the runner chooses for speed.

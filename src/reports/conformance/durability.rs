@@ -13,7 +13,7 @@ use crate::names::identity::CellId;
 use crate::plan::Plan;
 use crate::plan::conformance::ConformanceProfile;
 use crate::plan::durability::DurabilityStep;
-use crate::plan::gap::Gap;
+use crate::plan::gap::{Gap, POWER_CONTROL};
 use crate::plan::official::OfficialSet;
 use crate::reports::text;
 use crate::verdict::{CellReport, HazardOutcome, RunReport};
@@ -88,13 +88,11 @@ pub(super) fn judge(
             None => official.get(scenario.as_str()).copied(),
         };
         let Some(step) = step else { continue };
-        let settings = unit.and_then(|unit| unit.topology.server.get(&unit.broker));
-        let settings = settings.into_iter().flatten();
-        let settings = BTreeSet::from_iter(settings.map(|(name, value)| format!("{name}={value}")));
         // A hazard with settings of its own says nothing about the default ones.
-        if is_hazard && !settings.is_empty() {
+        if is_hazard && unit.is_some_and(|unit| !unit.server.settings.is_empty()) {
             continue;
         }
+        let settings = unit.map_or_default(|unit| unit.server.chosen_settings());
         let step_cell = StepCell { report: cell, is_hazard, is_official, settings };
         cells_by_step.entry(step).or_default().push(step_cell);
     }
@@ -122,7 +120,10 @@ impl StepCell<'_> {
     fn leaves_step_open(&self) -> bool {
         let gap = self.report.unsupported.as_ref().map(|missing| missing.gap());
         let hides_default = self.is_hazard && gap.is_some_and(|gap| gap != Gap::Server);
-        hides_default || self.report.outcome == Outcome::Inconclusive
+        // The engine can refuse one disk and provide the next.
+        let lacks_disk =
+            self.report.unsupported.as_ref().is_some_and(|lack| lack.capability == POWER_CONTROL);
+        hides_default || lacks_disk || self.report.outcome == Outcome::Inconclusive
     }
 
     fn describe_gap(&self) -> String {
@@ -150,7 +151,8 @@ impl StepReport {
         let (survivors, losers): (Vec<_>, Vec<_>) = passed.partition(|cell| cell.has_survived());
         let result =
             if losers.is_empty() { Survival::Survived } else { Survival::SurvivedOnlyWithSyncing };
-        let defaults_suffice = losers.is_empty() && survivors.iter().any(|cell| cell.is_hazard);
+        let defaults_suffice = losers.is_empty()
+            && survivors.iter().any(|cell| cell.is_hazard && cell.settings.is_empty());
         let mut settings = BTreeSet::new();
         if step.is_power_loss() && !defaults_suffice {
             settings.extend(survivors.iter().flat_map(|cell| cell.settings.iter().cloned()));

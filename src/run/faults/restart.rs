@@ -90,7 +90,10 @@ impl RestartSpec {
             self.pause_followers(injection).await?;
             let source = &injection.unit.names().source;
             let shrunk = leadership(injection)?.wait_for_lone_replica(source).await;
-            shrunk.map_err(|error| injection.error(error))?;
+            if let Err(error) = shrunk {
+                self.resume_followers(injection).await?;
+                return Err(injection.error(error));
+            }
             injection
                 .record_action("selection", Ok(String::from("it was the last in-sync replica")));
         }

@@ -53,11 +53,11 @@ impl ServerControl for Node {
     }
 
     async fn sync_disk(&self) -> Result<(), EnvError> {
-        self.container().disk()?.sync().await
+        self.first_container().disk()?.sync().await
     }
 
     async fn cut_power(&self) -> Result<bool, EnvError> {
-        self.container().disk()?.cut_power().await
+        self.first_container().disk()?.cut_power().await
     }
 
     async fn come_back_as(&self, pin: &str) -> Result<ContainerState, EnvError> {

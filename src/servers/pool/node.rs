@@ -248,6 +248,11 @@ impl Node {
         Arc::clone(&containers[containers.len() - 1])
     }
 
+    /// The container that owns the data volume. Panics for an existing cluster.
+    pub(crate) fn first_container(&self) -> Arc<ServerContainer> {
+        Arc::clone(&self.containers.lock()[0])
+    }
+
     /// Starts another version on the data of the current container, which must have stopped.
     pub(crate) async fn replace_with_version(&self, pin: &str) -> Result<(), EnvError> {
         let NodeConfig { key, name, addresses, images, setup } = &self.config;

@@ -115,11 +115,12 @@ fn only_a_hazard_that_the_brokers_settings_decide_must_not_lose_messages() {
     let on_pulsar = [
         "cluster/missing-dlq-subscription",
         "dead-letter/missing-subscription",
-        "power/default-settings",
         "power/all-of-a-cluster",
         "power/one-bookie",
     ];
     assert_eq!(preventable("--server-config broker.conf"), on_pulsar);
-    let on_kafka = ["power/default-settings", "power/one-broker", "share-groups/dlq-missing"];
+    let on_kafka = ["power/one-broker", "share-groups/dlq-missing"];
     assert_eq!(preventable("--server-config new.properties"), on_kafka);
+    let selected = preventable("--server-config new.properties --filter property(power)");
+    assert_eq!(selected, ["power/default-settings", "power/default-cluster", "power/one-broker"]);
 }

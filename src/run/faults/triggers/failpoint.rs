@@ -16,7 +16,7 @@ enum Decision {
     Resume,
     /// A barrier will release it, or a frame fault will kill it.
     StayPaused,
-    Inject(FaultSpec),
+    Inject(Box<FaultSpec>),
 }
 
 pub(crate) fn on_pause(context: &Arc<UnitContext>, paused: FailpointHit) {
@@ -40,7 +40,7 @@ fn decide(context: &UnitContext, paused: &FailpointHit) -> Decision {
         match context.progress().arrive_at_barrier(fault.id(), paused) {
             BarrierArrival::First => {
                 context.progress().mark_triggered(fault.id());
-                return Decision::Inject(fault.clone());
+                return Decision::Inject(Box::new(fault.clone()));
             }
             BarrierArrival::Later => return Decision::StayPaused,
             BarrierArrival::Closed => {}
@@ -49,7 +49,7 @@ fn decide(context: &UnitContext, paused: &FailpointHit) -> Decision {
     if awaits_kill(context, paused) {
         return Decision::StayPaused;
     }
-    trigger_fault(context, paused).map_or(Decision::Resume, Decision::Inject)
+    trigger_fault(context, paused).map(Box::new).map_or(Decision::Resume, Decision::Inject)
 }
 
 /// Whether a handler is paused at the trigger's failpoint, with the event that it names by ordinal.

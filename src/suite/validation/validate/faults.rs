@@ -229,6 +229,9 @@ fn validate_restart(validator: &mut Validator, route: &YamlPath, spec: &RestartS
         let message = format!("`{key}` freezes followers, which a Pulsar broker does not have");
         let help = format!("remove `{key}`, or use `brokers: [kafka]`");
         validator.report_with_help(Rule::BrokerCannot, &route.key(key), message, help);
+    } else if spec.last_in_sync && validator.scenario.topology.nodes < 3 {
+        let message = "`last_in_sync` pauses one node, and needs two more for the controllers";
+        validator.report_with_help(Rule::NobodyLeft, &route.key(key), message, "use `nodes: 3`");
     } else if spec.freezes_followers() && takes_others
         || spec.last_in_sync && spec.alone_for.is_some()
     {
