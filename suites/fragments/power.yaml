@@ -15,21 +15,18 @@ fragments:
     - {name: publish, start: [producer], until: {exited: producer}}
     - {name: outage, until: {exited: producer}}
     - {name: read, start: [consumer], until: drained}
-  # For an expected loss. The last event comes after it, and shows that the consumer would get them.
-  one-more-event: &one-more-event {events: 12, keys: 5, payload_bytes: 256, marked: [12]}
+  # For an expected loss. Only one message comes before it, because a server that syncs every few messages
+  # could save several by chance. The second comes after it, and shows that the consumer would get them.
+  one-more-event: &one-more-event {events: 2, keys: 1, payload_bytes: 256, marked: [2]}
   early-and-late: &early-and-late
-    # A prime number of single messages, so that a sync of every few leaves some unsynced.
-    early:
-      role: producer
-      publishes: {events: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]}
-      options: {kafka: {publish_every_ms: 50}}
-    late: {role: producer, publishes: {events: [12]}}
+    early: {role: producer, publishes: {events: [1]}}
+    late: {role: producer, publishes: {events: [2]}}
     consumer: {role: consumer, pattern: inbox, destination: billing}
   publish-twice: &publish-twice
     - {name: publish, start: [early], until: {exited: early}}
     - {name: outage, until: {exited: early}}
     - {name: read, start: [consumer, late], until: drained}
-  early-ones-lost: &early-ones-lost
+  early-one-lost: &early-one-lost
     - confirmed: {of: all, count: {exactly: 1}}
     - lost: {of: unmarked}
     - effects: {of: marked, count: {exactly: 1}}

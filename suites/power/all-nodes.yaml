@@ -5,10 +5,10 @@ property: power
 include: [../fragments/billing.yaml, ../fragments/cluster.yaml, ../fragments/power.yaml]
 scenarios:
   - id: default-settings
-    title: A server that does not sync loses confirmed messages with its power
+    title: Whether a single server keeps a confirmed message through a power loss
     about: >
-      Eleven messages are confirmed, and the only node loses power. By default, Kafka and a standalone
-      Pulsar confirm a message before it is on the disk. The scenario passes whether or not they are
+      One message is confirmed, and the only node loses power. By default, Kafka and a standalone
+      Pulsar confirm a message before it is on the disk. The scenario passes whether or not it is
       lost, and says which. With your own server configuration, a loss fails a run of only `power`.
     clauses: [PWR-2]
     level: informational
@@ -19,7 +19,7 @@ scenarios:
     workers: *early-and-late
     phases: *publish-twice
     faults: *all-nodes-lose-power
-    checks: *early-ones-lost
+    checks: *early-one-lost
     limits: *power-limits
     controls:
       - id: synced
@@ -29,10 +29,10 @@ scenarios:
         strikes: unmarked
 
   - id: default-cluster
-    title: Replicas that do not sync lose confirmed messages if all lose power
+    title: Whether a Kafka cluster keeps a confirmed message through a power loss of all nodes
     about: >
-      Three Kafka brokers confirm eleven messages, and lose power together. No replica has them on its
-      disk. The scenario passes whether or not they are lost, and says which.
+      Three Kafka brokers confirm a message, and lose power together. By default, none has it on its
+      disk. The scenario passes whether or not it is lost, and says which.
     clauses: [PWR-2]
     level: informational
     hazard: true
@@ -42,7 +42,7 @@ scenarios:
     workers: *early-and-late
     phases: *publish-twice
     faults: *all-nodes-lose-power
-    checks: *early-ones-lost
+    checks: *early-one-lost
     limits: *power-limits
     controls:
       - id: synced

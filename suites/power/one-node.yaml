@@ -108,7 +108,7 @@ scenarios:
     workers: *early-and-late
     phases: *publish-twice
     faults: *last-replica
-    checks: *early-ones-lost
+    checks: *early-one-lost
     limits: *power-limits
     controls:
       - id: synced

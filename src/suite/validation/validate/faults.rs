@@ -276,8 +276,7 @@ fn validate_restarted_nodes(validator: &mut Validator, route: &YamlPath, spec: &
         let help = "use it only with a node of a cluster";
         return validator.report_with_help(Rule::OutOfBounds, &route.key(key), message, help);
     };
-    let counts_brokers = key == "count" && validator.scenario.topology.nodes > 1;
-    if (counts_brokers || validator.require_pulsar_cluster(&route.key(key), &written))
+    if (key == "count" || validator.require_pulsar_cluster(&route.key(key), &written))
         && let Some(count) = spec.count
     {
         let max = role.count(validator.scenario.topology.nodes).into();
