@@ -234,6 +234,15 @@ fn a_saved_run_on_a_pulsar_cluster_verifies_and_keeps_its_receipts() {
 }
 
 #[test]
+fn a_conformance_report_of_version_2_keeps_its_loss_of_power() {
+    let saved = SavedRuns::from_archives(&["conformance-2"]);
+    for name in ["power", "power/conformance.yaml"] {
+        assert_stdout(&run(&["verify", &saved.path(name)]), 0, "verified: ");
+    }
+    assert_stdout(&run(&["judge", &saved.path("power")]), 0, "expected loss observed: 1 event");
+}
+
+#[test]
 fn saved_runs_keep_their_refused_addresses_and_what_they_allow() {
     let saved = SavedRuns::from_archives(&["revision-8"]);
     for (name, code, text) in [

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use ackproof::internals::{
     ContainerState, DurationSpec, Event, Exit, FaultSpec, FaultStage, FrameSelector, FrameTrigger,
-    RestartSpec, RestartTarget, Role, ServerKind, Takedown,
+    RestartSpec, RestartTarget, Role, ServerKind, SetupFailure, Takedown,
 };
 use ackproof::{Cause, CellReport, Outcome};
 
@@ -84,6 +84,19 @@ fn power_loss_is_confirmed_only_if_it_dropped_the_canary() {
         assert_eq!(report.outcome, Outcome::Inconclusive);
         assert!(report.reason.contains(reason), "{}", report.reason);
     }
+}
+
+#[test]
+fn an_engine_without_loop_devices_makes_the_cell_unsupported() {
+    let error = Event::Trouble {
+        cause: Cause::Environment,
+        place: String::from("set-up"),
+        detail: String::from("mknod: not permitted"),
+        setup_failure: Some(SetupFailure::NoPowerControl),
+    };
+    let report = judge_restart(Takedown::PowerLoss, vec![error]);
+    assert_eq!(report.outcome, Outcome::Unsupported);
+    assert!(report.reason.contains("mknod: not permitted"), "{}", report.reason);
 }
 
 #[test]
