@@ -78,7 +78,7 @@ scenarios:
   - id: synced-acks
     title: Confirmed ACKs survive a power loss of a server that syncs
     about: >
-      A consumer acknowledges twenty events and stops, and the server loses power. The next consumer
+      A consumer acknowledges five events and stops, and the server loses power. The next consumer
       gets none of them again. Syncing the topic alone is not enough: Kafka keeps offsets in another
       topic, and Pulsar by default stores ACKs only once a second.
     clauses: [PWR-2]
@@ -93,16 +93,18 @@ scenarios:
           persistence: >-
             {"bookkeeperEnsemble": 1, "bookkeeperWriteQuorum": 1, "bookkeeperAckQuorum": 1,
             "managedLedgerMaxMarkDeleteRate": 0.0}
-    # Pulsar stores the first ACK at once.
-    workload: {<<: *twenty-events, marked: [1]}
+    # Pulsar stores the first ACK at once. The last event shows that the next consumer reads the topic.
+    workload: {events: 6, keys: 1, payload_bytes: 256, marked: [1, 6]}
     workers:
-      producer: {role: producer}
+      early: {role: producer, publishes: {events: [1, 2, 3, 4, 5]}}
+      late: {role: producer, publishes: {events: [6]}}
       first: *inbox-consumer
       second: *inbox-consumer
     phases:
-      - {name: handle, start: [first, producer], until: drained, stop: [first]}
-      - {name: outage, until: {exited: producer}}
-      - {name: again, start: [second], until: drained}
+      - {name: publish, start: [early], until: {exited: early}}
+      - {name: handle, start: [first], until: {acknowledged: source}, stop: [first]}
+      - {name: outage, until: {exited: early}}
+      - {name: again, start: [second, late], until: drained}
     faults: *all-nodes-lose-power
     checks:
       - deliveries: {of: unmarked, count: {exactly: 1}}
