@@ -1,27 +1,33 @@
 //! Stops, kills and starts an existing cluster with the commands of its cluster file.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::io::{Error, Result};
 use std::path::Path;
 use std::process::Stdio;
+use std::sync::LazyLock;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use regex::Regex;
 use serde::de::{self, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use tokio::process::Command;
 
 use super::ClusterSession;
 use super::error::ClusterError;
-use crate::evidence::secrets::{MASK, is_secret_name, redact, register_process};
+use crate::evidence::secrets::{MASK, is_secret_name, redact};
 use crate::host::env::search_path::can_be_found;
 use crate::names::serialized_name;
-use crate::verdict::command::shell_line;
 
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// Options that take a password in common tools, such as sshpass and curl.
-const LOGIN_OPTIONS: [&str; 2] = ["-p", "-u"];
+/// Options that take a password in common tools, such as sshpass, curl and ipmitool.
+const LOGIN_OPTIONS: [&str; 5] = ["-a", "-p", "-P", "-u", "-w"];
+/// A short option without a value, a signal, or words and small numbers such as `--signal=KILL`.
+static PLAIN_ARGUMENT: LazyLock<Regex> = LazyLock::new(|| {
+    let part = "([a-z]{1,15}|[A-Z]{1,7}|[0-9]{1,2})";
+    let pattern = format!("^(-([a-zA-Z]|[0-9]{{1,2}}|KILL|TERM)|(--)?{part}([-_=.]{part})*)$");
+    Regex::new(&pattern).expect("a constant pattern")
+});
 
 /// Each is a program and its arguments. No shell reads them.
 #[derive(Debug, Deserialize)]
@@ -99,9 +105,8 @@ impl Commands {
 
     /// The commands without their secrets, for the record of the run.
     pub(crate) fn describe(&self) -> String {
-        let describe = |step: Step| {
-            format!("{}: {}", serialized_name(&step), shell_line(&without_secrets(self.of(step))))
-        };
+        let describe =
+            |step: Step| format!("{}: {}", serialized_name(&step), public_line(self.of(step)));
         [Step::Stop, Step::Kill, Step::Start].map(describe).join(", ")
     }
 
@@ -114,16 +119,34 @@ impl Commands {
     }
 }
 
-fn without_secrets(words: &[String]) -> Vec<String> {
-    register_process(words, &BTreeMap::new());
-    let mut shown = Vec::new();
-    let mut is_secret = false;
-    for word in words {
-        shown.push(if is_secret { MASK.to_owned() } else { redact(word).into_owned() });
-        let option = word.strip_prefix("--").filter(|name| !name.contains('='));
-        is_secret = LOGIN_OPTIONS.contains(&word.as_str()) || option.is_some_and(is_secret_name);
+/// The program's file name, and the arguments that may be published.
+fn public_line(words: &[String]) -> String {
+    let Some(program) = words.first() else { return String::new() };
+    let name = program.rsplit('/').next().unwrap_or(program);
+    let mut shown = vec![name.to_owned()];
+    shown.extend(words.array_windows().map(|[previous, word]| public_argument(previous, word)));
+    redact(&shown.join(" ")).into_owned()
+}
+
+/// Nothing says which argument is a password, so only plain words are shown.
+fn public_argument(previous: &str, word: &str) -> String {
+    let is_login = LOGIN_OPTIONS.contains(&previous)
+        || is_secret_name(previous)
+        || word.split_once('=').is_some_and(|(name, _)| is_secret_name(name));
+    if is_login {
+        return MASK.to_owned();
     }
-    shown
+    if PLAIN_ARGUMENT.is_match(word) {
+        return word.to_owned();
+    }
+    // The script of `sh -c` or `ssh`.
+    let script = shlex::split(word).unwrap_or_default();
+    match script.as_slice() {
+        [program, _, ..] if PLAIN_ARGUMENT.is_match(program) && !program.contains('=') => {
+            format!("'{}'", public_line(&script))
+        }
+        _ => MASK.to_owned(),
+    }
 }
 
 impl ClusterSession {
@@ -175,12 +198,21 @@ mod tests {
     }
 
     #[test]
-    fn the_description_has_every_command_and_no_secret() {
-        let kill = "sshpass -p pw1 ctl --password pw2 --token=tk8Zq3vLx9Wm4Rb7 kill broker";
-        let text = parse(kill).expect("valid").describe();
-        assert!(text.starts_with("stop: true, kill: sshpass -p "), "{text}");
-        assert!(text.ends_with(" kill broker, start: up"), "{text}");
-        assert!(["pw1", "pw2", "tk8Z"].iter().all(|secret| !text.contains(secret)), "{text}");
+    fn the_description_has_every_command_and_only_plain_arguments() {
+        for (kill, shown) in [
+            ("systemctl --user kill --signal=KILL broker", None),
+            ("docker kill -s KILL kafka-1", None),
+            ("pkill -9 java", None),
+            ("/home/ann/ctl /home/ann/data kill", Some("ctl *** kill")),
+            ("sshpass -p plain ctl kill", Some("sshpass -p *** ctl kill")),
+            ("ctl -pplain hunter2 S3cret! kill", Some("ctl *** *** *** kill")),
+            ("ctl --password plain --token=plain kill", Some("ctl --password *** *** kill")),
+            ("sh -c \"sshpass -p 'two words' ctl kill\"", Some("sh -c 'sshpass -p *** ctl kill'")),
+            ("sh -c 'PW=plain ctl kill'", Some("sh -c ***")),
+        ] {
+            let expected = format!("stop: true, kill: {}, start: up", shown.unwrap_or(kill));
+            assert_eq!(parse(kill).expect("valid").describe(), expected);
+        }
     }
 
     #[test]
