@@ -8,6 +8,7 @@ mod cohorts;
 mod head_start;
 mod parking;
 mod planned_unit;
+mod server_turns;
 pub(crate) mod session;
 mod stages;
 pub(crate) mod start_slots;
@@ -28,6 +29,7 @@ use self::admission::Admission;
 use self::checkpoint::{Checkpoint, server_runs};
 use self::cohorts::Cohorts;
 use self::head_start::HeadStarts;
+use self::server_turns::ServerTurns;
 pub(crate) use self::stages::{StagePlanner, StageStatus};
 use super::script::pool::WorkerPool;
 use super::unit::references::References;
@@ -35,7 +37,8 @@ use crate::checks::spec::FaultSpec;
 use crate::host::containers::compose::pool::SandboxPool;
 use crate::host::containers::server_logs::ServerLogs;
 use crate::host::env::EnvError;
-use crate::host::env::health::HealthMonitor;
+use crate::host::env::health::{HealthMonitor, cpu_count};
+use crate::host::env::run_lock::Keep;
 use crate::host::process::spawner::{ProcessSpec, Spawner};
 use crate::host::progress::ProgressSender;
 use crate::names::BrokerKind;
@@ -106,6 +109,7 @@ pub(crate) struct ExecutedRun {
 /// The state that the tasks of all units share.
 struct SharedState {
     servers: ServerPool,
+    turns: ServerTurns,
     admission: Admission,
     references: References,
     head_starts: HeadStarts,
@@ -144,6 +148,7 @@ impl SharedState {
         let spawner = Spawner::start()?.with_labels(setup.boot.labels.clone());
         Ok(Self {
             servers,
+            turns: ServerTurns::default(),
             admission: Admission::default(),
             references: References::new(progress.clone()),
             head_starts: HeadStarts::default(),
@@ -226,8 +231,16 @@ pub(crate) async fn execute(
         Some(kept) => kept.pool(&setup.boot, &progress, logs.clone()),
         None => ServerPool::start([], &setup.boot, &progress, logs.clone()),
     };
-    leases.iter().for_each(|lease| servers.add_for(lease, &plan.units));
-    let shared = Arc::new(SharedState::new(setup, servers.clone(), progress, stages.is_some())?);
+    // A later stage or the user may still need a broker whose units have ended.
+    let may_stop_brokers = stages.is_none() && setup.boot.keep == Keep::Nothing;
+    let turns = if may_stop_brokers {
+        ServerTurns::schedule(&plan.units, cpu_count())
+    } else {
+        ServerTurns::default()
+    };
+    leases.difference(&turns.leases()).for_each(|lease| servers.add_for(lease, &plan.units));
+    let shared = SharedState::new(setup, servers.clone(), progress, stages.is_some())?;
+    let shared = Arc::new(SharedState { turns, ..shared });
 
     let mut units = longest_first(&plan.units);
     let planned = stages::run(&shared, &mut units, shortcuts, stages, save).await;

@@ -16,11 +16,23 @@ use crate::verdict::UnitRun;
 
 /// Runs the unit that is at `index` among the `total` units planned so far.
 pub(super) async fn run(shared: Arc<SharedState>, unit: Unit, index: usize, total: usize) {
+    let turn = shared.turns.take(&unit);
+    if let Some(turn) = &turn {
+        tokio::select! {
+            biased;
+            () = shared.wait_for_cancellation() => {}
+            () = shared.wait_for_fail_fast() => {}
+            () = turn.begin(&shared) => {}
+        }
+    }
     let (membership, driver) = shared.cohorts.join(&unit, index, shared.setup.jobs);
     let own_run = Box::pin(run_and_report(&shared, &unit, index, total, membership));
     match driver {
         Some(driver) => tokio::join!(own_run, Box::pin(driver.run(&shared))).0,
         None => own_run.await,
+    }
+    if let Some(turn) = turn.and_then(Arc::into_inner) {
+        turn.end(&shared).await;
     }
 }
 

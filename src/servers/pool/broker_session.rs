@@ -46,7 +46,7 @@ impl ServerPool {
 }
 
 /// The key with which the server of a lease boots, if these units are planned.
-pub(super) fn boot_key((key, kind): &Lease, units: &[Unit]) -> ServerKey {
+pub(crate) fn boot_key((key, kind): &Lease, units: &[Unit]) -> ServerKey {
     let is_lone_broker =
         key.kind == ServerKind::Kafka && key.nodes == 1 && key.cluster_file.is_none();
     let mut users = units.iter().filter(|unit| unit.server == *key && unit.lease == *kind);

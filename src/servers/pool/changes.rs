@@ -29,7 +29,8 @@ impl ServerPool {
         self.add_as(lease, boot_key(lease, units));
     }
 
-    fn add_as(&self, lease: &Lease, key: ServerKey) {
+    /// The same, with a key from [`boot_key`].
+    pub(crate) fn add_as(&self, lease: &Lease, key: ServerKey) {
         let (_, kind) = lease;
         let mut boots = self.boots.lock();
         if *kind != LeaseKind::Own && !boots.tasks.contains_key(lease) {

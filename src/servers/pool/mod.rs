@@ -2,7 +2,7 @@
 //! versions and leases them to units.
 
 mod boot_slots;
-mod broker_session;
+pub(crate) mod broker_session;
 mod changes;
 pub(super) mod custom_image;
 mod description;
