@@ -216,6 +216,9 @@ pub trait Broker: Send + Sync {
 
     /// Removes everything that the unit owns.
     async fn remove(&self, names: &UnitNames) -> Result<(), BrokerError>;
+
+    /// Closes the clients that would keep reconnecting to a stopped server.
+    fn disconnect(&self) {}
 }
 
 /// A rewind took effect if every group has a backlog again.

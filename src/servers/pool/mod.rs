@@ -263,6 +263,9 @@ impl Server {
     pub(crate) async fn shut_down(&self) {
         for node in &self.nodes {
             node.wait_for_replacement().await;
+            if let ObserverClient::Broker(broker) = &node.port {
+                broker.disconnect();
+            }
             if let Err(error) = node.container().kill().await {
                 tracing::warn!(%error, "cannot kill a server; it may have exited already");
             }

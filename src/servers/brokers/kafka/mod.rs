@@ -184,6 +184,10 @@ impl Broker for KafkaObserver {
         BrokerKind::Kafka
     }
 
+    fn disconnect(&self) {
+        self.clients.reset();
+    }
+
     fn names(&self, prefix: &str, topology: &Topology, _retrying: Option<&str>) -> UnitNames {
         let source = format!("{prefix}-orders");
         let dlq_prefix = if topology.has_broker_dlq() { DLQ_PREFIX } else { "" };
