@@ -86,6 +86,10 @@ impl<B: Broker> Broker for TimeoutBroker<B> {
         self.inner.names(prefix, topology, retrying)
     }
 
+    fn disconnect(&self) {
+        self.inner.disconnect();
+    }
+
     async fn probe_ready(&self) -> Result<(), BrokerError> {
         self.timed("probe", self.inner.probe_ready()).await
     }
