@@ -39,7 +39,9 @@ impl ServerTurns {
         let total_nodes: usize = groups.iter().map(|group| node_count(group[0])).sum();
         // The unit of a service waits for its fault-free runs, which can use another broker.
         let has_services = units.iter().any(|unit| unit.state_check().is_some());
-        if total_nodes <= capacity || has_services {
+        // An existing cluster is not ours to stop.
+        let is_external = units.iter().any(|unit| unit.server.cluster_file.is_some());
+        if total_nodes <= capacity || has_services || is_external {
             return Self::default();
         }
         groups.sort_by_key(|group| (node_count(group[0]), Reverse(group.len())));
@@ -138,6 +140,9 @@ mod tests {
         use LeaseKind::{Own, Shared};
         let units = units(&[(3, Own), (1, Shared), (1, Shared), (1, Own)]);
         assert!(ServerTurns::schedule(&units, 3).leases().is_empty());
+        let mut external = units.clone();
+        external[1].server.cluster_file = Some(String::from("cluster.yaml"));
+        assert!(ServerTurns::schedule(&external, 2).leases().is_empty());
 
         let turns = ServerTurns::schedule(&units, 2);
         let mut held = Vec::from_iter(units.iter().filter_map(|unit| turns.take(unit)));
