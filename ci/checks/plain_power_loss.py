@@ -1,6 +1,6 @@
 """Kafka and a standalone Pulsar lose confirmed messages when all nodes lose power.
 
-Observed with: Kafka 4.4.0 and Pulsar 5.0.2, each on one node.
+Observed with: Kafka 4.4.0 on one node and on three, and Pulsar 5.0.2.
 Trigger: publish with the default settings, and cut the power before the kernel writes the data.
 Cause: both confirm a message that is only in the page cache. That is documented, and no defect.
 Workaround: log.flush.interval.messages=1 or journalSyncData=true. That is the control.
