@@ -1,33 +1,28 @@
 //! Stops, kills and starts an existing cluster with the commands of its cluster file.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io::{Error, Result};
 use std::path::Path;
 use std::process::Stdio;
-use std::sync::LazyLock;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use regex::Regex;
 use serde::de::{self, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use tokio::process::Command;
 
 use super::ClusterSession;
 use super::error::ClusterError;
-use crate::evidence::secrets::{MASK, is_secret_name, redact};
+use crate::evidence::secrets::{MASK, redact, register_process};
 use crate::host::env::search_path::can_be_found;
 use crate::names::serialized_name;
 
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// Options that take a password in common tools, such as sshpass, curl and ipmitool.
-const LOGIN_OPTIONS: [&str; 5] = ["-a", "-p", "-P", "-u", "-w"];
-/// A short option without a value, a signal, or words and small numbers such as `--signal=KILL`.
-static PLAIN_ARGUMENT: LazyLock<Regex> = LazyLock::new(|| {
-    let part = "([a-z]{1,15}|[A-Z]{1,7}|[0-9]{1,2})";
-    let pattern = format!("^(-([a-zA-Z]|[0-9]{{1,2}}|KILL|TERM)|(--)?{part}([-_=.]{part})*)$");
-    Regex::new(&pattern).expect("a constant pattern")
-});
+/// The arguments that say how a command ends or starts a server, in upper or lower case.
+const PUBLIC_ARGUMENTS: [&str; 11] = [
+    "start", "stop", "restart", "kill", "term", "sigkill", "sigterm", "-9", "-15", "-kill", "-term",
+];
 
 /// Each is a program and its arguments. No shell reads them.
 #[derive(Debug, Deserialize)]
@@ -119,34 +114,17 @@ impl Commands {
     }
 }
 
-/// The program's file name, and the arguments that may be published.
+/// The program's file name, and the arguments that may be published. Any other argument is masked,
+/// because nothing says which one is a password.
 fn public_line(words: &[String]) -> String {
-    let Some(program) = words.first() else { return String::new() };
-    let name = program.rsplit('/').next().unwrap_or(program);
-    let mut shown = vec![name.to_owned()];
-    shown.extend(words.array_windows().map(|[previous, word]| public_argument(previous, word)));
+    let Some((program, arguments)) = words.split_first() else { return String::new() };
+    register_process(words, &BTreeMap::new());
+    let mut shown = vec![program.rsplit('/').next().unwrap_or(program)];
+    for argument in arguments {
+        let is_public = PUBLIC_ARGUMENTS.contains(&argument.to_lowercase().as_str());
+        shown.push(if is_public { argument } else { MASK });
+    }
     redact(&shown.join(" ")).into_owned()
-}
-
-/// Nothing says which argument is a password, so only plain words are shown.
-fn public_argument(previous: &str, word: &str) -> String {
-    let is_login = LOGIN_OPTIONS.contains(&previous)
-        || is_secret_name(previous)
-        || word.split_once('=').is_some_and(|(name, _)| is_secret_name(name));
-    if is_login {
-        return MASK.to_owned();
-    }
-    if PLAIN_ARGUMENT.is_match(word) {
-        return word.to_owned();
-    }
-    // The script of `sh -c` or `ssh`.
-    let script = shlex::split(word).unwrap_or_default();
-    match script.as_slice() {
-        [program, _, ..] if PLAIN_ARGUMENT.is_match(program) && !program.contains('=') => {
-            format!("'{}'", public_line(&script))
-        }
-        _ => MASK.to_owned(),
-    }
 }
 
 impl ClusterSession {
@@ -198,19 +176,15 @@ mod tests {
     }
 
     #[test]
-    fn the_description_has_every_command_and_only_plain_arguments() {
+    fn the_description_has_only_programs_verbs_and_signals() {
         for (kill, shown) in [
-            ("systemctl --user kill --signal=KILL broker", None),
-            ("docker kill -s KILL kafka-1", None),
-            ("pkill -9 java", None),
-            ("/home/ann/ctl /home/ann/data kill", Some("ctl *** kill")),
-            ("sshpass -p plain ctl kill", Some("sshpass -p *** ctl kill")),
-            ("ctl -pplain hunter2 S3cret! kill", Some("ctl *** *** *** kill")),
-            ("ctl --password plain --token=plain kill", Some("ctl --password *** *** kill")),
-            ("sh -c \"sshpass -p 'two words' ctl kill\"", Some("sh -c 'sshpass -p *** ctl kill'")),
-            ("sh -c 'PW=plain ctl kill'", Some("sh -c ***")),
+            ("docker kill -s KILL kafka-1", "docker kill *** KILL ***"),
+            ("pkill -9 java", "pkill -9 ***"),
+            ("/home/ann/ctl /home/ann/data kill", "ctl *** kill"),
+            ("ctl -pplain secret my-pass-12 kill", "ctl *** *** *** kill"),
+            ("sh -c 'PW=plain ctl kill'", "sh *** ***"),
         ] {
-            let expected = format!("stop: true, kill: {}, start: up", shown.unwrap_or(kill));
+            let expected = format!("stop: true, kill: {shown}, start: up");
             assert_eq!(parse(kill).expect("valid").describe(), expected);
         }
     }
