@@ -2,42 +2,39 @@
 //! Each pipe has its own thread, so a worker that does not read cannot block the runner.
 
 mod credit;
+mod log_copy;
 mod log_file;
 mod log_times;
 
-use std::borrow::Cow;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use rustix::process::Signal;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
 
 pub(crate) use self::credit::Credit;
 use self::credit::CreditPool;
+use self::log_copy::{LogTail, copy_log};
 use self::log_file::LogFile;
 use self::log_times::LogTimes;
 use super::calls::{Reply, parse_reply};
 use super::protocol::{FromWorker, LINE_BYTES_MAX, LineError, ToWorker, parse_message};
 use crate::evidence::event::trace::Stream;
 use crate::evidence::event::{Exit, Process};
-use crate::evidence::secrets::redact_log;
 use crate::host::env::{EnvError, health};
 use crate::host::process::container::processes;
 use crate::host::process::sockets::SocketOwner;
 use crate::host::process::spawner::{ProcessSpec, SignalHandle, Spawner};
 use crate::host::process::tag::WorkerPid;
-use crate::host::process::{jvm, tree};
+use crate::host::process::tree;
 
 /// How long to wait for the end of a worker's output after it has exited.
 const PIPE_DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
-/// Lines of the log that are kept in memory for error messages.
-const TAIL_LINES: usize = 20;
 /// A message counts once more for each this many bytes, so that the limit on messages also bounds
 /// their total size. Most messages have a few hundred bytes.
 const BYTES_PER_MESSAGE: u64 = 1024;
@@ -87,13 +84,6 @@ pub(crate) struct LiveWorker {
     stdin: Option<std::sync::mpsc::Sender<String>>,
     tail: Arc<LogTail>,
     pub(crate) log_times: Vec<(Stream, LogTimes)>,
-}
-
-/// What is kept in memory of a worker's log.
-#[derive(Debug, Default)]
-struct LogTail {
-    lines: Mutex<VecDeque<String>>,
-    has_taken_jvm_options: AtomicBool,
 }
 
 impl LiveWorker {
@@ -391,55 +381,6 @@ fn parse_line(
             None => Err(error),
         },
     }
-}
-
-/// Copies a pipe to a log file with secrets redacted, and keeps its last lines in `tail`.
-fn copy_log(pipe: impl Read, mut log: LogFile, tail: &LogTail) {
-    let mut reader = BufReader::new(pipe);
-    let mut remainder: Vec<u8> = Vec::new();
-    loop {
-        let mut line = std::mem::take(&mut remainder);
-        let room = (LINE_BYTES_MAX - line.len()) as u64;
-        if reader.by_ref().take(room).read_until(b'\n', &mut line).is_err() || line.is_empty() {
-            return;
-        }
-        // Split a long line between words: half a secret would not be recognised.
-        if line.len() == LINE_BYTES_MAX
-            && let Some(separator) = line.iter().rposition(|byte| b"\n ,".contains(byte))
-        {
-            remainder = line.split_off(separator + 1);
-        }
-        let text = String::from_utf8_lossy(&line);
-        // The runner causes this line, which would be quoted as the service's last error.
-        if jvm::is_confirmation(&text) {
-            tail.has_taken_jvm_options.store(true, Ordering::Relaxed);
-            continue;
-        }
-        let redacted = redact_log(&text);
-        // A line without secrets keeps its original bytes, even if they are not UTF-8.
-        let bytes = if matches!(redacted, Cow::Owned(_)) { redacted.as_bytes() } else { &line };
-        // A full disk must not stop the worker. Writing the history will report it.
-        let _ = log.append(bytes);
-        let shortened = shorten(redacted.trim_end());
-        let mut tail = tail.lines.lock();
-        tail.push_back(shortened);
-        if tail.len() > TAIL_LINES {
-            tail.pop_front();
-        }
-    }
-}
-
-/// Keeps the start and the end of a long line, because the cause of a failure is often at its end.
-fn shorten(line: &str) -> String {
-    const HEAD: usize = 160;
-    const END: usize = 300;
-    let chars: Vec<char> = line.chars().collect();
-    if chars.len() <= HEAD + END {
-        return line.to_owned();
-    }
-    let head: String = chars[..HEAD].iter().collect();
-    let end: String = chars[chars.len() - END..].iter().collect();
-    format!("{head} … {end}")
 }
 
 #[cfg(test)]

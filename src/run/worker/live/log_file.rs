@@ -1,5 +1,5 @@
 //! A log file of limited size, which keeps the start and the end of a process's output.
-//! Every line is written at once, so the file has the real end even if the runner is killed.
+//! Nothing is buffered here, so the file has the real end even if the runner is killed.
 
 use std::fs::File;
 use std::io;
@@ -33,11 +33,15 @@ impl LogFile {
         Ok(Self { file, length: 0, start_length: 0, total_bytes: 0, times: LogTimes::default() })
     }
 
-    /// Appends a line, or a part of a long one.
-    pub(super) fn append(&mut self, line: &[u8]) -> io::Result<()> {
-        self.file.write_all_at(line, self.length)?;
-        self.length += line.len() as u64;
-        self.total_bytes += line.len() as u64;
+    pub(super) fn has_gap(&self) -> bool {
+        self.total_bytes > MAX_BYTES
+    }
+
+    /// Appends whole lines, or a part of a long one.
+    pub(super) fn append(&mut self, lines: &[u8]) -> io::Result<()> {
+        self.file.write_all_at(lines, self.length)?;
+        self.length += lines.len() as u64;
+        self.total_bytes += lines.len() as u64;
         if self.total_bytes <= START_BYTES {
             self.start_length = self.length;
             self.times.note(Instant::now(), self.length);
@@ -45,14 +49,22 @@ impl LogFile {
         if self.length > MAX_BYTES { self.remove_middle() } else { Ok(()) }
     }
 
-    /// Copies the end forward before it truncates, so the file ends with the last line throughout.
+    /// Appends lines that follow output which was left out. The earlier end joins the gap.
+    pub(super) fn append_after_gap(&mut self, gap_bytes: u64, lines: &[u8]) -> io::Result<()> {
+        self.total_bytes += gap_bytes + lines.len() as u64;
+        self.replace_end(lines)
+    }
+
     fn remove_middle(&mut self) -> io::Result<()> {
         let mut last_bytes = vec![0; END_BYTES as usize];
         self.file.read_exact_at(&mut last_bytes, self.length - END_BYTES)?;
         // The first line is incomplete. It is dropped, unless it makes up much of the end.
         let first_line_end = memchr::memchr(b'\n', &last_bytes[..last_bytes.len() / 2]);
-        let end = &last_bytes[first_line_end.map_or(0, |newline| newline + 1)..];
+        self.replace_end(&last_bytes[first_line_end.map_or(0, |newline| newline + 1)..])
+    }
 
+    /// Writes the end before it truncates, so the file has the last line throughout.
+    fn replace_end(&mut self, end: &[u8]) -> io::Result<()> {
         let omitted = self.total_bytes - self.start_length - end.len() as u64;
         let marker = format!("\n[ackproof: {omitted} bytes of output were left out here]\n");
         let after_start = [marker.as_bytes(), end].concat();

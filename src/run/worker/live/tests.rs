@@ -11,18 +11,6 @@ fn read_all(stdout: &str, limit: u64) -> Vec<WorkerMessage> {
 }
 
 #[test]
-fn a_secret_across_the_line_limit_is_redacted() {
-    crate::evidence::secrets::register("Zq7longLine1");
-    let file = tempfile::NamedTempFile::new().expect("a file");
-    let padding = "x".repeat(LINE_BYTES_MAX - 5);
-    let line = format!("{padding} Zq7longLine1");
-    let log = LogFile::create(file.path()).expect("a log");
-    copy_log(line.as_bytes(), log, &LogTail::default());
-    let log = std::fs::read_to_string(file.path()).expect("the log");
-    assert_eq!(log.strip_prefix(padding.as_str()), Some(" ***"));
-}
-
-#[test]
 fn messages_beyond_the_limit_are_discarded() {
     let line = "{\"type\":\"rebalance\",\"kind\":\"lost\",\"partitions\":[]}\n";
     let at_limit = read_all(&line.repeat(5), 5);
