@@ -103,13 +103,24 @@ pub(crate) fn to_yaml<T: serde::Serialize>(value: &T) -> Result<String, Serializ
     serde_saphyr::to_string(value)
 }
 
-/// Deserialises a source. After an error, it removes the invalid entry and parses again, so that
-/// one call reports several problems.
+/// Deserialises a source with its canonical spellings and its defaults.
 pub(crate) fn deserialize_source<T: DeserializeOwned>(
     source: &SourceFile,
 ) -> Result<T, Vec<Problem>> {
-    let rendered = source.rendered().map_err(|problem| vec![problem])?;
-    let source = rendered.as_ref().unwrap_or(source);
+    let Some(rendered) = source.rendered().map_err(|problem| vec![problem])? else {
+        return deserialize_with_recovery(source);
+    };
+    // Only the diagnosis of an error needs the tree of the rendered text, which takes another pass.
+    from_yaml(rendered.text()).or_else(|_| {
+        let display = source.display.clone();
+        let rendered = SourceFile::from_mapped(rendered, display, String::new(), String::new());
+        deserialize_with_recovery(&rendered.map_err(|problem| vec![problem])?)
+    })
+}
+
+/// After an error, removes the invalid entry and parses again, so that one call reports several
+/// problems.
+fn deserialize_with_recovery<T: DeserializeOwned>(source: &SourceFile) -> Result<T, Vec<Problem>> {
     let mut problems = Vec::new();
     let mut recovery = Recovery::new(source);
     loop {

@@ -5,13 +5,13 @@ use std::fmt::Write as _;
 use std::ops::Range;
 
 use super::{Node, Shape, SourceFile, YamlPath, alias_offset, span, trim_range};
-use crate::suite::loading::expand::{MAX_EXPANDED_BYTES, TokenMapping};
+use crate::suite::loading::expand::{MAX_EXPANDED_BYTES, MappedText, TokenMapping};
 use crate::suite::loading::problem::Problem;
 use crate::suite::validation::rule::Rule;
 
 impl SourceFile {
-    /// The source to parse instead of this one, if normalisation changed the tree.
-    pub(in crate::suite) fn rendered(&self) -> Result<Option<Self>, Problem> {
+    /// The text to parse instead of this file's, if normalisation changed the tree.
+    pub(in crate::suite) fn rendered(&self) -> Result<Option<MappedText>, Problem> {
         if !self.is_rewritten {
             return Ok(None);
         }
@@ -23,9 +23,7 @@ impl SourceFile {
                 format!("the expanded document is larger than {MAX_EXPANDED_BYTES} bytes");
             return Err(self.problem(Rule::TooLarge, &YamlPath::default(), message));
         }
-        let mapped = self.mapped.rewritten(writer.text, writer.tokens);
-        let display = self.display.clone();
-        Self::from_mapped(mapped, display, self.relative.clone(), String::new()).map(Some)
+        Ok(Some(self.mapped.rewritten(writer.text, writer.tokens)))
     }
 }
 
