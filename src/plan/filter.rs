@@ -7,10 +7,10 @@ mod tests;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use globset::GlobMatcher;
 use parse::parse;
 
 use super::{Cell, Plan};
+use crate::suite::definition::pins::IdGlob;
 use crate::suite::loading::problem::{Problem, ProblemDetails, suggest};
 use crate::suite::validation::rule::Rule;
 
@@ -41,7 +41,7 @@ struct Predicate {
     field: Field,
     /// The trimmed text between the parentheses.
     pattern: String,
-    glob: GlobMatcher,
+    glob: IdGlob,
     /// The pattern's byte range in the expression.
     span: Range<usize>,
 }

@@ -146,7 +146,7 @@ fn expression() -> impl Strategy<Value = Expr> {
 }
 
 proptest! {
-    // Each glob becomes an automaton, which is slow in a build without optimisation.
+    // Many globs become an automaton, which is slow in a build without optimisation.
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]

@@ -132,9 +132,28 @@ pub(crate) fn is_pin(text: &str) -> bool {
         && suffix.is_none_or(is_suffix)
 }
 
+/// A glob over ids. Most are literal or end in their only `*`. Those are compared directly, because
+/// compiling a regular expression for each would take much of the time of a short command.
+#[derive(Debug, Clone)]
+pub(crate) enum IdGlob {
+    Literal(String),
+    Prefix(String),
+    General(GlobMatcher),
+}
+
+impl IdGlob {
+    pub(crate) fn is_match(&self, id: &str) -> bool {
+        match self {
+            Self::Literal(literal) => id == literal,
+            Self::Prefix(prefix) => id.starts_with(prefix.as_str()),
+            Self::General(matcher) => matcher.is_match(id),
+        }
+    }
+}
+
 /// A set of globs, which matches an id if any of them does.
 #[derive(Debug, Clone)]
-pub(crate) struct Globs(Vec<GlobMatcher>);
+pub(crate) struct Globs(Vec<IdGlob>);
 
 impl Globs {
     /// Skips invalid patterns, because validation reports them.
@@ -156,12 +175,16 @@ pub(crate) enum GlobError {
 }
 
 /// Compiles a glob over scenario or cell ids. `*` also matches `/`, so `*` alone selects all ids.
-pub(crate) fn compile_glob(pattern: &str) -> Result<GlobMatcher, GlobError> {
+pub(crate) fn compile_glob(pattern: &str) -> Result<IdGlob, GlobError> {
     if pattern.len() > MAX_GLOB_BYTES {
         return Err(GlobError::TooLong);
     }
-    let glob = Glob::new(pattern)?;
-    Ok(glob.compile_matcher())
+    let is_literal = |text: &str| !text.contains(['*', '?', '[', ']', '{', '}', '\\']);
+    Ok(match pattern.strip_suffix('*') {
+        Some(prefix) if is_literal(prefix) => IdGlob::Prefix(prefix.to_owned()),
+        None if is_literal(pattern) => IdGlob::Literal(pattern.to_owned()),
+        _ => IdGlob::General(Glob::new(pattern)?.compile_matcher()),
+    })
 }
 
 pub(in crate::suite) fn validate_pins(
@@ -314,5 +337,17 @@ mod tests {
         let all = compile_glob("*").expect("a glob");
         assert!(all.is_match("at-least-once/sigkill-before-ack"));
         assert!(compile_glob("[").is_err());
+    }
+
+    #[test]
+    fn a_direct_comparison_agrees_with_the_regular_expression() {
+        let ids = ["", "a", "a/", "a/b", "a/b/c", "a/bc", "A/b", "a.b", "a,b", "a/b@k-4.3+r#2"];
+        for pattern in ids.into_iter().chain(["*", "a*", "a/*", "a/b*", "a/**", "*b", "a?b*"]) {
+            let glob = compile_glob(pattern).expect("a glob");
+            let regex = Glob::new(pattern).expect("a glob").compile_matcher();
+            for id in ids {
+                assert_eq!(glob.is_match(id), regex.is_match(id), "{pattern} and {id}");
+            }
+        }
     }
 }

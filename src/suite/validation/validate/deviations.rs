@@ -62,6 +62,10 @@ pub(super) fn validate_known(validator: &mut Validator) {
 
 /// Validates the deviations files against the scenarios that were loaded with them.
 pub(super) fn validate_files(loaded: &LoadedFiles, problems: &mut Vec<Problem>) {
+    let scenarios: Vec<(String, &Scenario)> = loaded
+        .scenarios()
+        .map(|(suite, _, scenario)| (scenario_id(&suite.file, scenario), scenario))
+        .collect();
     for yaml in loaded.deviations.iter().filter(|yaml| !yaml.source.has_skipped_suites) {
         let list = Location::root(&yaml.source).key("deviations");
         let length = yaml.file.deviations.len();
@@ -73,7 +77,7 @@ pub(super) fn validate_files(loaded: &LoadedFiles, problems: &mut Vec<Problem>) 
         for (index, deviation) in yaml.file.deviations.iter().take(MAX_DEVIATIONS).enumerate() {
             let location = list.item(index);
             validate_entry(&location, &ScenarioDeviationSpec::from(deviation), problems);
-            validate_scenarios(&location, deviation, loaded, problems);
+            validate_scenarios(&location, deviation, &scenarios, problems);
         }
         for (location, defect) in Location::root(&yaml.source).items("defects", &yaml.file.defects)
         {
@@ -87,7 +91,7 @@ pub(super) fn validate_files(loaded: &LoadedFiles, problems: &mut Vec<Problem>) 
 fn validate_scenarios(
     location: &Location,
     deviation: &DeviationSpec,
-    loaded: &LoadedFiles,
+    scenarios: &[(String, &Scenario)],
     problems: &mut Vec<Problem>,
 ) {
     let list = location.key("scenarios");
@@ -99,27 +103,23 @@ fn validate_scenarios(
         let message = format!("too many patterns: {length} (limit {MAX_GLOBS} per deviation)");
         return problems.push(list.problem(Rule::OutOfBounds, message));
     }
-    let ids: Vec<String> =
-        loaded.scenarios().map(|(suite, _, scenario)| scenario_id(&suite.file, scenario)).collect();
+    let ids = || scenarios.iter().map(|(id, _)| id.as_str());
     for (index, pattern) in deviation.scenarios.iter().enumerate() {
         let item = list.item(index);
         match compile_glob(pattern) {
             Err(why) => problems.push(item.problem(Rule::BadGlob, format!("invalid glob: {why}"))),
             // A deviations file that is validated alone has nothing to match.
-            Ok(matcher) if !ids.is_empty() && !ids.iter().any(|id| matcher.is_match(id)) => {
+            Ok(matcher) if !scenarios.is_empty() && !ids().any(|id| matcher.is_match(id)) => {
                 let message = format!("no scenario matches `{pattern}`");
-                let help = suggest(pattern, ids.iter().map(String::as_str));
+                let help = suggest(pattern, ids());
                 problems.push(item.problem_with_suggestion(Rule::UnmatchedGlob, message, help));
             }
             Ok(_) => {}
         }
     }
     let globs = deviation.globs();
-    let matched: Vec<&Scenario> = loaded
-        .scenarios()
-        .filter(|(suite, _, scenario)| globs.is_match(&scenario_id(&suite.file, scenario)))
-        .map(|(_, _, scenario)| scenario)
-        .collect();
+    let matching = scenarios.iter().filter(|(id, _)| globs.is_match(id));
+    let matched: Vec<&Scenario> = matching.map(|(_, scenario)| *scenario).collect();
     if matched.is_empty() {
         return;
     }
