@@ -33,6 +33,7 @@ mod workers;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use deviations::validate_expiry_dates;
+use rayon::prelude::*;
 
 use super::location::Location;
 use crate::names::ServerKind;
@@ -51,9 +52,9 @@ use crate::suite::{LoadedFiles, ParsedFile, scenario_id};
 /// Returns the problems of all files, including those found while loading, sorted by position.
 pub fn validate(loaded: &LoadedFiles) -> Vec<Problem> {
     let mut problems = loaded.problems.clone();
-    for suite in &loaded.suites {
-        validate_suite(suite, &loaded.libraries, &mut problems);
-    }
+    let problems_by_suite: Vec<Vec<Problem>> =
+        loaded.suites.par_iter().map(|suite| validate_suite(suite, &loaded.libraries)).collect();
+    problems.extend(problems_by_suite.into_iter().flatten());
     let user_scenarios = loaded.scenarios().filter(|(suite, ..)| !suite.source.is_built_in);
     let brokers = user_scenarios.flat_map(|(.., scenario)| scenario.brokers.iter().copied());
     let brokers: BTreeSet<ServerKind> = brokers.map(ServerKind::from).collect();
@@ -79,13 +80,10 @@ pub fn validate(loaded: &LoadedFiles) -> Vec<Problem> {
     problems
 }
 
-fn validate_suite(
-    suite: &ParsedFile<SuiteFile>,
-    libraries: &ClientLibraries,
-    problems: &mut Vec<Problem>,
-) {
+fn validate_suite(suite: &ParsedFile<SuiteFile>, libraries: &ClientLibraries) -> Vec<Problem> {
+    let mut problems = Vec::new();
     let root = Location::root(&suite.source);
-    root.key("property").validate_name(&suite.file.property.value, problems);
+    root.key("property").validate_name(&suite.file.property.value, &mut problems);
     let scenarios = root.key("scenarios");
     if suite.file.scenarios.is_empty() {
         problems.push(scenarios.problem(Rule::NoScenario, "the suite has no scenarios"));
@@ -103,6 +101,7 @@ fn validate_suite(
         problems_by_scenario.push((scenario.value.combination.as_ref(), validator.problems));
     }
     problems.extend(matrix::merge_problems(problems_by_scenario));
+    problems
 }
 
 fn validate_scenario(validator: &mut Validator) {
