@@ -16,8 +16,8 @@ use crate::suite::{LoadedFiles, Problem, scenario_id};
 pub(crate) fn run(selection: &Selection, as_json: bool) -> Result<u8, Error> {
     let suites = selection.load_suites();
     let plan = selection.plan(&suites)?.plan;
-    let redacted =
-        secrets::redact(&plan).map_err(|problem| Error::Environment(vec![problem.to_string()]))?;
+    let redacted = secrets::redact_plan(&plan)
+        .map_err(|problem| Error::Environment(vec![problem.to_string()]))?;
     let plan = redacted.unwrap_or(plan);
     if as_json {
         // The same plan gives the same bytes.

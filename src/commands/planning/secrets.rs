@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use rayon::prelude::*;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -214,4 +215,18 @@ pub(crate) fn redact<T: Serialize + DeserializeOwned>(
     let json = serde_json::to_value(value).map_err(RedactionError::Serialize)?;
     let redacted = secrets::redact_document(&json).map(erased::from_value::<T>);
     redacted.transpose().map_err(RedactionError::RequiredValue)
+}
+
+/// Like [`redact`], but first searches one cell or unit at a time. As a JSON value, a whole plan
+/// needs several times its own memory, and most plans have nothing to redact.
+pub(crate) fn redact_plan(plan: &Plan) -> Result<Option<Plan>, RedactionError> {
+    fn is_unchanged(part: &impl Serialize) -> bool {
+        serde_json::to_value(part).is_ok_and(|json| secrets::redact_document(&json).is_none())
+    }
+    let Plan { version: _, seed: _, suite_hash, profile, left_out, declared_clients, cells, units } =
+        plan;
+    let has_nothing_to_redact = is_unchanged(&(suite_hash, profile, left_out, declared_clients))
+        && cells.par_iter().all(is_unchanged)
+        && units.par_iter().all(is_unchanged);
+    if has_nothing_to_redact { Ok(None) } else { redact(plan) }
 }
