@@ -1,6 +1,7 @@
 //! Lists every cell that a plan could contain: scenario × broker × client × pin set × repetition,
 //! in the order of the plan. `selection` then applies the profile, the filters and the shard.
 
+use std::borrow::Cow;
 use std::rc::Rc;
 
 use super::build::scenario_variant;
@@ -32,6 +33,7 @@ pub(super) struct LoadedScenario<'a> {
     pub(super) yaml_path: YamlPath,
     pub(super) id: String,
     pub(super) fixed_parts: FixedParts,
+    as_written: EffectiveScenario,
     /// For all versions.
     pub(super) known_issues: Vec<KnownIssue>,
 }
@@ -80,6 +82,7 @@ pub(super) fn loaded_scenarios(loaded: &LoadedFiles) -> Vec<LoadedScenario<'_>> 
             yaml_path: YamlPath::default().key("scenarios").item(index),
             known_issues: deviation::declared_issues(&deviations, spec, &id),
             id,
+            as_written: EffectiveScenario::from_scenario(spec),
             fixed_parts: FixedParts {
                 workload: spec.workload.clone(),
                 phases: spec.phases.iter().map(|phase| phase.value.clone()).collect(),
@@ -316,10 +319,10 @@ fn cell_without_units(
 ) -> Cell {
     let spec = scenario.spec;
     let target = &resolved.target;
-    let mut variant = EffectiveScenario::from_scenario(spec).with_checks(&resolved.checks);
+    let mut variant = Cow::Borrowed(&scenario.as_written);
     let mut control_suffix = String::new();
     if let Some(control) = control {
-        variant = variant.with_overrides(&control.change);
+        variant = Cow::Owned(scenario.as_written.clone().with_overrides(&control.change));
         control_suffix = Suffix::Control(&control.id).to_string();
     }
     let versions = target.cell_id_part();
