@@ -1,9 +1,5 @@
 //! Recognises errors in a service's log, and chooses the lines that a message quotes.
 
-use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom};
-use std::path::Path;
-
 use crate::checks::completion::limits::ERROR_WORDS;
 use crate::evidence::secrets::without_labels;
 
@@ -12,8 +8,6 @@ const ROUTINE_LEVELS: [&str; 3] = ["info", "debug", "trace"];
 const EXCERPT_LINES: usize = 4;
 /// How far from the end of a log its error is sought.
 const SHUTDOWN_LINES: usize = 500;
-/// Room for those lines and their stack traces.
-const SHUTDOWN_BYTES: u64 = 4 << 20;
 const MAX_LINE_CHARS: usize = 300;
 
 /// The words of a line without its times, ids and counters, so that repetitions are equal.
@@ -41,16 +35,6 @@ pub(crate) fn last_lines(
         .reduce(|later, earlier| format!("{earlier}\n{later}"))
 }
 
-/// Enough of a log for [`final_excerpt`]. A service in a hot loop can write gigabytes.
-pub(crate) fn read_end(path: &Path) -> io::Result<Vec<u8>> {
-    let mut file = File::open(path)?;
-    let start = file.metadata()?.len().saturating_sub(SHUTDOWN_BYTES);
-    file.seek(SeekFrom::Start(start))?;
-    let mut bytes = Vec::new();
-    file.read_to_end(&mut bytes)?;
-    Ok(bytes)
-}
-
 /// The end of a log, without the indented lines of a stack trace. A framework can log each step of
 /// its shutdown, which must not hide the error that caused it.
 pub(crate) fn final_excerpt(log: &str) -> Option<String> {
@@ -70,17 +54,6 @@ pub(crate) fn final_excerpt(log: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_the_end_of_a_long_log_is_read() {
-        let file = tempfile::NamedTempFile::new().expect("a file");
-        for length in [0, SHUTDOWN_BYTES as usize] {
-            std::fs::write(&file, " ".repeat(length) + "last").expect("written");
-            let end = read_end(file.path()).expect("a log");
-            assert!(end.ends_with(b"last"));
-            assert_eq!(end.len(), length.max("last".len()));
-        }
-    }
 
     #[test]
     fn the_last_lines_are_shortened_and_keep_their_order() {

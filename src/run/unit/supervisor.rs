@@ -116,7 +116,7 @@ pub(crate) fn note_decision(
 
 /// The end of a process's stderr.
 pub(crate) fn error_output(context: &UnitContext, worker: &LiveWorker) -> String {
-    let log = log_lines::read_end(&context.stderr_path(&worker.process)).unwrap_or_default();
+    let log = std::fs::read(context.stderr_path(&worker.process)).unwrap_or_default();
     let coloured = String::from_utf8_lossy(&log);
     let text = console::strip_ansi_codes(&coloured);
     log_lines::final_excerpt(&text).unwrap_or_else(|| worker.log_tail())
