@@ -190,11 +190,9 @@ fn connected_sockets(process: &Path, filter: &str) -> impl Iterator<Item = (u64,
 /// The addresses of the listening sockets in the network namespace of a process.
 pub(crate) fn listeners_beside(process: &Path, transport: Transport) -> Vec<SocketAddr> {
     let (tables, state) = transport.tables();
-    let address = |line: &str| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        (fields.get(3) == Some(&state)).then(|| parse_address(fields[1]))?
-    };
-    read_tables(process, tables).collect::<String>().lines().filter_map(address).collect()
+    let text: String = read_tables(process, tables).collect();
+    let listeners = text.lines().filter(|line| has_state(line, state)).filter_map(parse_listener);
+    listeners.map(|(_, address)| address).collect()
 }
 
 /// The inode and the address of each socket of the runner's network that listens on a port.
@@ -205,14 +203,11 @@ pub(super) fn listeners_on(port: u16, transport: Transport) -> Vec<(u64, IpAddr)
         let Ok(table) = fs::File::open(Path::new(RUNNER).join("net").join(name)) else { continue };
         let lines = BufReader::new(table).lines().map_while(Result::ok).skip(1);
         // The kernel lists TCP listeners first, and would take milliseconds for the rest.
-        for line in lines.take_while(|line| transport == Transport::Udp || has_state(line, LISTEN))
-        {
-            let fields: Vec<&str> = line.split_whitespace().collect();
-            let address = fields.get(1).and_then(|field| parse_address(field));
-            let inode = fields.get(INODE_COLUMN).and_then(|field| field.parse().ok());
-            let ip = address.filter(|address| address.port() == port).map(|address| address.ip());
-            listeners.extend(inode.zip(ip));
-        }
+        let lines = lines.take_while(|line| transport == Transport::Udp || has_state(line, LISTEN));
+        let on_port = lines
+            .filter_map(|line| parse_listener(&line))
+            .filter(|(_, bound)| bound.port() == port);
+        listeners.extend(on_port.map(|(inode, bound)| (inode, bound.ip())));
     }
     listeners
 }
@@ -243,16 +238,15 @@ pub(crate) fn listening_ports(pid: u32) -> BTreeSet<u16> {
 
 pub(crate) fn listening_addresses(pid: u32) -> BTreeSet<SocketAddr> {
     let inodes = socket_inodes(pid);
-    let own_address = |line: &str| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        let inode: u64 = fields.get(INODE_COLUMN)?.parse().ok()?;
-        if !inodes.contains(&inode) {
-            return None;
-        }
-        parse_address(fields[1])
-    };
     let text: String = read_tables(Path::new(RUNNER), TABLES).collect();
-    text.lines().filter(|line| has_state(line, LISTEN)).filter_map(own_address).collect()
+    let listeners = text.lines().filter(|line| has_state(line, LISTEN)).filter_map(parse_listener);
+    listeners.filter(|(inode, _)| inodes.contains(inode)).map(|(_, address)| address).collect()
+}
+
+/// The inode and the local address in a line of a table.
+fn parse_listener(line: &str) -> Option<(u64, SocketAddr)> {
+    let fields: Vec<&str> = line.split_whitespace().collect();
+    Some((fields.get(INODE_COLUMN)?.parse().ok()?, parse_address(fields[1])?))
 }
 
 fn has_socket(pid: u32, inode: u64) -> bool {
