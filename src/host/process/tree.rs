@@ -56,16 +56,6 @@ pub(crate) fn kill_run(run: &str) {
     }
 }
 
-/// Sends SIGSTOP to every process with this tag.
-pub(crate) fn freeze(tag: &str) -> usize {
-    signal_all(tag, Signal::STOP)
-}
-
-/// Sends SIGCONT to every process with this tag.
-pub(crate) fn thaw(tag: &str) -> usize {
-    signal_all(tag, Signal::CONT)
-}
-
 /// The pid and the kernel's state code of each process with this tag. `T` means stopped.
 pub(crate) fn states(tag: &str) -> Vec<(u32, char)> {
     let state_of = |pid: u32| Some((pid, state_in(&folder_of(pid))?));

@@ -220,12 +220,12 @@ impl LiveWorker {
 
     /// Sends SIGSTOP to its process tree, and returns the number of signals sent.
     pub(crate) fn freeze(&self) -> usize {
-        tree::freeze(&self.tag)
+        tree::signal_all(&self.tag, Signal::STOP)
     }
 
     /// Sends SIGCONT to its process tree, and returns the number of signals sent.
     pub(crate) fn thaw(&self) -> usize {
-        tree::thaw(&self.tag)
+        tree::signal_all(&self.tag, Signal::CONT)
     }
 
     /// The pid and the kernel's state code of each process of its tree. `T` means stopped.
