@@ -15,6 +15,18 @@ use crate::verdict::{
     RunReport, SourcedCount,
 };
 
+/// Defines a function from a table of texts, which must have a row for each variant of an enum.
+macro_rules! text_table {
+    ($visibility:vis fn $name:ident($kind:ident) -> $texts:ident; $($variant:ident $row:tt)+) => {
+        $visibility fn $name(kind: $kind) -> $texts {
+            match kind {
+                $($kind::$variant => $texts $row,)+
+            }
+        }
+    };
+}
+pub(super) use text_table;
+
 /// A list names this many events and counts the rest.
 pub(crate) const MAX_NAMED_EVENTS: usize = 20;
 
