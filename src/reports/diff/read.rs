@@ -37,6 +37,10 @@ pub struct Run {
     pub seed: u64,
     pub suite_hash: String,
     pub root_hash: String,
+    #[serde(default, skip_serializing)]
+    cancelled: bool,
+    #[serde(skip_serializing)]
+    stopped_after: Option<String>,
 }
 
 #[derive(Debug, Clone, Deserialize)]
@@ -55,33 +59,9 @@ pub struct Cell {
     counts: BTreeMap<String, Option<SourcedCount>>,
     /// Durations in milliseconds.
     ages: BTreeMap<String, Option<u64>>,
-    /// Whether its run ended early.
-    #[serde(skip)]
-    ended_early: bool,
-}
-
-/// The fields of `run` that record an early end.
-#[derive(Deserialize)]
-struct EarlyEnd {
-    #[serde(default)]
-    cancelled: bool,
-    stopped_after: Option<String>,
 }
 
 impl Report {
-    fn parse(text: &str) -> serde_json::Result<Self> {
-        #[derive(Deserialize)]
-        struct RunSection {
-            run: EarlyEnd,
-        }
-        let mut report: Self = erased::from_json(text)?;
-        let RunSection { run } = erased::from_json(text)?;
-        for cell in &mut report.cells {
-            cell.ended_early = run.cancelled || run.stopped_after.is_some();
-        }
-        Ok(report)
-    }
-
     /// Empty unless it is of a service, and has recorded them.
     pub(super) fn clients(&self) -> Libraries {
         self.service.as_ref().map(|service| service.clients.clone()).unwrap_or_default()
@@ -89,7 +69,7 @@ impl Report {
 
     /// Whether the run was interrupted, or stopped by `--fail-fast`.
     pub(super) fn ended_early(&self) -> bool {
-        self.cells.iter().any(|cell| cell.ended_early)
+        !self.cells.is_empty() && (self.run.cancelled || self.run.stopped_after.is_some())
     }
 }
 
@@ -130,7 +110,7 @@ impl FromStr for Report {
             version: Option<u32>,
         }
         match serde_json::from_str::<Versioned>(text)?.version {
-            Some(OLDEST_VERSION..=REPORT_VERSION) => Ok(Self::parse(text)?),
+            Some(OLDEST_VERSION..=REPORT_VERSION) => Ok(erased::from_json(text)?),
             Some(version) => Err(ParseReportError::UnsupportedVersion(version)),
             None => Err(ParseReportError::MissingVersion),
         }
