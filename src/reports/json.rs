@@ -234,7 +234,7 @@ fn cell_part(cell: &CellReport, servers: &[ServerRun]) -> CellPart {
     }
 }
 
-fn finding_part(finding: &Finding) -> FindingPart {
+pub(super) fn finding_part(finding: &Finding) -> FindingPart {
     FindingPart {
         check: finding.check.clone(),
         outcome: finding.result,

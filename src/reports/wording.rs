@@ -6,6 +6,7 @@ mod next_step;
 use std::collections::BTreeSet;
 
 pub(super) use self::next_step::{next_step_for_cause, next_step_for_cell};
+use super::json::{FindingPart, finding_part};
 use super::text::{self, escape_line, escape_short};
 use super::{control_kinds, long_runs, notices};
 use crate::checks::{Finding, FindingResult, source_label};
@@ -392,7 +393,8 @@ pub(super) fn explanation(cell: &CellReport) -> String {
         lines.push(format!("expectation: {}", expectation(expected)));
     }
     if !was_interrupted(cell) {
-        let findings = problem_findings(cell).into_iter().flat_map(finding_lines);
+        let findings = problem_findings(cell).into_iter().map(finding_part);
+        let findings = findings.flat_map(|finding| finding_lines(&finding));
         if let Some(nearest) = &cell.notes.nearest_fault {
             lines.push(format!("nearest fault: {}", receipt(&nearest.fault)));
             lines.extend(findings);
@@ -430,9 +432,9 @@ pub(super) fn result_label(result: FindingResult) -> &'static str {
     }
 }
 
-pub(crate) fn finding_lines(finding: &Finding) -> [String; 4] {
+pub(crate) fn finding_lines(finding: &FindingPart) -> [String; 4] {
     let check = escape_short(&finding.check);
-    let result = result_label(finding.result);
+    let result = result_label(finding.outcome);
     let examined = finding.examined;
     let source = source_label(finding.grade);
     let event_count = long_runs::format_event_count(finding.events.len());

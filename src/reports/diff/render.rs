@@ -5,7 +5,6 @@ use std::fmt::Display;
 use std::io;
 
 use super::{Aspect, CellChange, CellResult, Diff, Pin, Run, RunDifference, Transition, Verdict};
-use crate::checks::{Extent, Finding};
 use crate::names::identity::CellId;
 use crate::names::{Outcome, serialized_name};
 use crate::reports::console::Style;
@@ -232,8 +231,7 @@ impl CellChange {
         let Some(new) = self.new.as_ref().filter(|_| self.verdict != Verdict::NoRegression) else {
             return lines;
         };
-        let findings = self.violated.iter().map(to_finding);
-        lines.extend(findings.flat_map(|finding| wording::finding_lines(&finding)));
+        lines.extend(self.violated.iter().flat_map(wording::finding_lines));
         if let Some(cause) = new.cause {
             lines.push(format!("{cause}: {}", escape_line(&new.reason)));
             lines.push(format!("next: {}", wording::next_step_for_cause(cause)));
@@ -259,20 +257,6 @@ impl CellChange {
             }
             _ => CaseResult::Skipped(description()),
         }
-    }
-}
-
-fn to_finding(part: &FindingPart) -> Finding {
-    Finding {
-        check: part.check.clone(),
-        result: part.outcome,
-        examined: part.examined,
-        expected: part.expected.clone(),
-        observed: part.observed.clone(),
-        events: part.events.clone(),
-        grade: part.grade,
-        extent: Extent::default(),
-        caveats: Vec::new(),
     }
 }
 
