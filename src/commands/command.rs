@@ -392,7 +392,7 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
             let (runnable, lock_file) = selection.into_selection(planning).plan_for_run().await?;
             let lock = locked.then_some(lock_file);
             let options = RunOptions { lock, baseline, ..running.into_run_options(out) };
-            run::run_if_comparable(&options, command_line(), &runnable).await?
+            run::run_plan(&options, command_line(), &runnable).await?
         }
         Command::Rerun { dir, workers, out, running } => {
             rerun::rerun(&dir, &workers, running.into_run_options(out)).await?

@@ -7,8 +7,9 @@ use crate::commands::runner::Runner;
 use crate::commands::runner::options::RunOptions;
 use crate::saved;
 
-/// Runs a plan, unless it cannot be compared with the report given to `--baseline`.
-pub(crate) async fn run_if_comparable(
+/// Runs a plan, prints the results and returns the exit code. Refuses a plan that cannot be
+/// compared with the report given to `--baseline`.
+pub(crate) async fn run_plan(
     options: &RunOptions,
     command: Vec<String>,
     runnable: &RunnablePlan,
@@ -16,15 +17,6 @@ pub(crate) async fn run_if_comparable(
     if let Some(baseline) = &options.baseline {
         baseline.check_comparable(&runnable.plan).map_err(Error::inconclusive)?;
     }
-    run_plan(options, command, runnable).await
-}
-
-/// Runs a plan, prints the results and returns the exit code.
-pub(crate) async fn run_plan(
-    options: &RunOptions,
-    command: Vec<String>,
-    runnable: &RunnablePlan,
-) -> Result<u8, Error> {
     let runner = Runner::new(runnable, options, command);
     let finished = runner.with_witness_runs().run().await?;
     let code = output::print_run(&finished);

@@ -43,7 +43,8 @@ impl CommandResult {
             CaseResult::Error(self.text.clone())
         };
         let case = SimpleCase { name: String::from("result"), result };
-        junit::render_cases("ackproof", BTreeMap::from([(String::from("ackproof"), vec![case])]))
+        let suites = BTreeMap::from([(String::from("ackproof"), vec![case])]);
+        junit::render_cases("ackproof", suites, &[])
     }
 
     /// The text is indented as a code block, so that it cannot become markup.

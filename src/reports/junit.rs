@@ -326,16 +326,9 @@ pub(crate) enum CaseResult {
     Failure(String),
 }
 
-/// Renders test cases that are grouped by suite name.
+/// Renders test cases that are grouped by suite name. Every suite gets the `properties`, which are
+/// names and values.
 pub(crate) fn render_cases(
-    title: &str,
-    suites: BTreeMap<String, Vec<SimpleCase>>,
-) -> io::Result<String> {
-    render_cases_with_properties(title, suites, &[])
-}
-
-/// Every suite gets the `properties`, which are names and values.
-pub(crate) fn render_cases_with_properties(
     title: &str,
     suites: BTreeMap<String, Vec<SimpleCase>>,
     properties: &[(&str, &str)],

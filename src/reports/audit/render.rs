@@ -97,7 +97,7 @@ impl Audit {
             let case = SimpleCase { name, result: CaseResult::Error(gap.message.clone()) };
             suites.entry(GAPS.to_owned()).or_default().push(case);
         }
-        junit::render_cases(TITLE, suites)
+        junit::render_cases(TITLE, suites, &[])
     }
 
     fn label(&self) -> (Outcome, &'static str) {

@@ -77,7 +77,7 @@ impl Diff {
             suites.entry(String::from("ackproof diff")).or_default().push(case);
         }
         let clients = Vec::from_iter(self.clients.iter().map(|line| ("client", line.as_str())));
-        junit::render_cases_with_properties("ackproof diff", suites, &clients)
+        junit::render_cases("ackproof diff", suites, &clients)
     }
 
     fn run_lines(&self) -> Vec<String> {

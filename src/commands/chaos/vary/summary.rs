@@ -221,10 +221,8 @@ impl Summary {
             };
             cases.push(SimpleCase { name: title.clone(), result });
         }
-        junit::render_cases(
-            "ackproof chaos --vary",
-            BTreeMap::from([(String::from("vary"), cases)]),
-        )
+        let suites = BTreeMap::from([(String::from("vary"), cases)]);
+        junit::render_cases("ackproof chaos --vary", suites, &[])
     }
 }
 
