@@ -122,7 +122,7 @@ fn render_cells(
         lines.push(format!("{} in {}", upgrade_steps::TITLE, escape_line(cell_id)));
         lines.extend(steps.iter().map(|step| format!("  {}", escape_line(step))));
     }
-    let settings = server_config::lines(report, server_config::Detail::Brief);
+    let settings = server_config::lines(report, Detail::Brief);
     if !settings.is_empty() {
         lines.extend([String::new(), server_config::TITLE.to_owned()]);
         lines.extend(settings.iter().map(|line| format!("  {}", escape_line(line))));

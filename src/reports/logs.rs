@@ -95,6 +95,13 @@ pub(super) fn file_inside(dir: &Path, path: &str) -> Option<PathBuf> {
     (is_canonical && full_path.starts_with(dir) && full_path.is_file()).then_some(full_path)
 }
 
+pub(super) fn read_start(dir: &Path, path: &str, max_bytes: u64) -> Option<Vec<u8>> {
+    let file = File::open(file_inside(dir, path)?).ok()?;
+    let mut bytes = Vec::new();
+    file.take(max_bytes).read_to_end(&mut bytes).ok()?;
+    Some(bytes)
+}
+
 pub(super) fn read_tail(dir: &Path, path: String, max_bytes: u64) -> Option<LogTail> {
     let full_path = file_inside(dir, &path)?;
     let length = fs::metadata(&full_path).ok()?.len();

@@ -7,6 +7,7 @@ mod service;
 use std::collections::BTreeSet;
 
 use super::ci_log::{Syntax, escape_commands};
+use super::service::sections::Detail;
 use super::wording::{self, format_seconds};
 use super::{
     Diagnostics, acceptance, control_kinds, crash_map, long_runs, notices, server_config, text,
@@ -53,7 +54,7 @@ pub fn render(report: &RunReport, diagnostics: &Diagnostics) -> String {
         parts.extend(section("Recovery after faults", recovery_times(diagnostics)));
     }
     parts.extend(section(upgrade_steps::TITLE, downtimes(report)));
-    let settings = server_config::lines(report, server_config::Detail::Full);
+    let settings = server_config::lines(report, Detail::Full);
     let whole = |line: &String| escape_markup(&text::escape_line_max(line, usize::MAX));
     let settings = settings.iter().map(|line| format!("- {}", whole(line)));
     parts.extend(section(server_config::TITLE, settings.collect()));

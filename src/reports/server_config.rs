@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::service::sections::Detail;
 use crate::checks::format_count;
 use crate::names::BrokerKind;
 use crate::names::identity::CellId;
@@ -12,13 +13,6 @@ use crate::verdict::notes::UsedConfig;
 pub(super) const TITLE: &str = "Server configuration";
 /// The keys of each list in a terminal.
 const BRIEF_KEYS: usize = 3;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Detail {
-    /// For a terminal, which has no room for the applied keys.
-    Brief,
-    Full,
-}
 
 /// Such as `broker.conf: 12 settings applied`.
 pub(crate) fn headline(config: &ServerConfig) -> String {
@@ -64,6 +58,7 @@ pub(super) fn lines(report: &RunReport, detail: Detail) -> Vec<String> {
             add(format!("{scenario} needs its own value of"), used.overridden.clone());
             add(String::from("lowered to fit the nodes"), used.lowered.clone());
         }
+        // A terminal has no room for the applied keys.
         if detail == Detail::Full {
             add(String::from("applied"), config.applied.keys().cloned().collect());
         }

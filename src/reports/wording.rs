@@ -446,6 +446,12 @@ pub(crate) fn finding_lines(finding: &FindingPart) -> [String; 4] {
     ]
 }
 
+/// The items in the order of their first appearance.
+pub(super) fn distinct<T: Ord + Clone>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut seen = BTreeSet::new();
+    items.filter(|item| seen.insert(item.clone())).collect()
+}
+
 /// `12.3 s`.
 pub(crate) fn format_seconds(ms: u64) -> String {
     format!("{}.{} s", ms / 1000, ms % 1000 / 100)

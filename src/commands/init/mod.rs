@@ -18,6 +18,7 @@ use super::service_file::FILE_NAMES;
 use crate::checks::format_count;
 use crate::commands::error::Error;
 use crate::commands::init::draft::Drafter;
+use crate::commands::own_folders::entries;
 use crate::host::containers::compose::files::{DEFAULT_NAMES, with_override};
 use crate::host::containers::compose::kind::ServiceKind;
 use crate::host::containers::compose::project::{Project, Service};
@@ -194,8 +195,8 @@ fn missing_compose_file() -> String {
 
 /// The YAML files with `compose` in their name, in this directory and directly below it.
 fn nearby_compose_files() -> Vec<String> {
-    let mut paths = entries_of(Path::new("."));
-    let nested: Vec<PathBuf> = paths.iter().flat_map(|path| entries_of(path)).collect();
+    let mut paths = entries(Path::new("."));
+    let nested: Vec<PathBuf> = paths.iter().flat_map(|path| entries(path)).collect();
     paths.extend(nested);
     let mut names = Vec::new();
     for path in paths {
@@ -207,12 +208,6 @@ fn nearby_compose_files() -> Vec<String> {
     }
     names.sort();
     names
-}
-
-/// Empty for a file.
-fn entries_of(dir: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(dir).into_iter().flatten();
-    entries.flatten().map(|entry| entry.path()).collect()
 }
 
 fn named_service<'a>(project: &'a Project, name: &str) -> Result<&'a Service, Error> {

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use super::entries_of;
 use crate::commands::generated::repository_pins::default_servers;
+use crate::commands::own_folders::entries;
 use crate::commands::planning;
 use crate::commands::planning::followed_pins::{library_of, to_pin};
 use crate::dependencies;
@@ -163,7 +163,7 @@ fn find_clients(service: Option<&Service>) -> BTreeMap<String, FoundClient> {
     let context = service.and_then(|service| service.build.as_ref());
     let context =
         context.and_then(|build| Path::new(&build.context).strip_prefix(&working_dir).ok());
-    let mut below = entries_of(Path::new("."));
+    let mut below = entries(Path::new("."));
     below.retain(|path| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         !name.starts_with('.') && !UNSEARCHED_FOLDERS.contains(&&*name)
@@ -175,7 +175,7 @@ fn find_clients(service: Option<&Service>) -> BTreeMap<String, FoundClient> {
 }
 
 fn clients_in_folders(folders: &[PathBuf]) -> BTreeMap<String, FoundClient> {
-    let mut files: Vec<PathBuf> = folders.iter().flat_map(|folder| entries_of(folder)).collect();
+    let mut files: Vec<PathBuf> = folders.iter().flat_map(|folder| entries(folder)).collect();
     files.retain(|file| dependencies::is_dependency_file(file));
     // A lock file comes first, and `requirements.txt` before `requirements-dev.txt`.
     files.sort_by_cached_key(|file| {

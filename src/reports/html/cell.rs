@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use maud::{Html, html};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{badge, diagram, plots};
 use crate::checks::{Finding, FindingResult, format_count, source_label};
@@ -384,13 +385,7 @@ fn evidence(cell: &CellReport) -> Html {
 
 /// Percent-encodes a path, so that it cannot introduce another scheme or host.
 fn relative_url(path: &str) -> String {
-    let mut url = String::from("./");
-    for byte in path.trim_start_matches('/').bytes() {
-        if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'/') {
-            url.push(char::from(byte));
-        } else {
-            url.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    url
+    const ENCODED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'/');
+    format!("./{}", utf8_percent_encode(path.trim_start_matches('/'), ENCODED))
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::names::client_software::Library;
+use crate::reports::wording::distinct;
 use crate::verdict::clients::Libraries;
 
 pub(in crate::reports) fn list(libraries: &[Library]) -> String {
@@ -33,16 +34,12 @@ fn by_service(texts: Vec<(&String, String)>) -> Vec<String> {
     if let [(_, text)] = texts.as_slice() {
         return vec![text.clone()];
     }
-    let mut lines = Vec::new();
-    for (_, text) in &texts {
+    let lines = texts.iter().map(|(_, text)| {
         let services = texts.iter().filter(|(_, other)| other == text);
         let names = Vec::from_iter(services.map(|(service, _)| service.as_str())).join(", ");
-        let line = format!("{names}: {text}");
-        if !lines.contains(&line) {
-            lines.push(line);
-        }
-    }
-    lines
+        format!("{names}: {text}")
+    });
+    distinct(lines)
 }
 
 fn compare_lists(old: &[Library], new: &[Library]) -> String {

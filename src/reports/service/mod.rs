@@ -79,7 +79,7 @@ impl ServiceResult {
             clients: run.report.clients.new.clone(),
             rulings: run.rulings(),
             upgrade_steps: upgrade_steps::of_service(run.report),
-            server_config: server_config::lines(run.report, server_config::Detail::Brief),
+            server_config: server_config::lines(run.report, sections::Detail::Brief),
             warnings: run.warnings(),
             not_tested: run.not_tested(),
             suite: run.facts.suite.clone(),

@@ -2,8 +2,6 @@
 //! at which the runner read it, so buffered output comes late.
 
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::Read;
 use std::path::Path;
 
 use crate::checks::format_count;
@@ -53,9 +51,7 @@ fn read_file<'a>(dir: &Path, folder: &str, output: &'a PrintedOutput) -> Option<
     let PrintedOutput { process, stream, lengths } = output;
     let extension = serialized_name(stream);
     let path = format!("{folder}/{}-{}.{extension}", process.worker, process.incarnation);
-    let file = File::open(logs::file_inside(dir, &path)?).ok()?;
-    let mut bytes = Vec::new();
-    file.take(MAX_FILE_BYTES).read_to_end(&mut bytes).ok()?;
+    let bytes = logs::read_start(dir, &path, MAX_FILE_BYTES)?;
     let mut lines = Vec::new();
     let mut start = 0;
     for &(at_us, length) in lengths {

@@ -10,6 +10,7 @@ use crate::checks::format_count;
 use crate::reports::service::facts::Coverage;
 use crate::reports::service::result::{MatrixEntry, Scenario};
 use crate::reports::text::escape_short;
+use crate::reports::wording::distinct;
 
 /// Further interactions continue in another table.
 const COLUMNS_PER_TABLE: usize = 8;
@@ -134,10 +135,4 @@ impl Page<'_> {
 
 fn can_occur(entry: &MatrixEntry) -> bool {
     entry.scenario.is_some() || entry.combination.coverage != Coverage::CannotOccur
-}
-
-/// In the order of their first appearance.
-fn distinct<'a>(labels: impl Iterator<Item = &'a String>) -> Vec<&'a String> {
-    let mut seen = BTreeSet::new();
-    labels.filter(|label| seen.insert(*label)).collect()
 }

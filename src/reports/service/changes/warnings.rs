@@ -1,8 +1,6 @@
 //! Finds the warnings and errors that only the new version of a service logs.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::Read;
 use std::path::Path;
 
 use super::{Change, VersionRuns};
@@ -91,9 +89,7 @@ fn read_run(dir: &Path, unit: &str, history: &History) -> Option<Lines> {
 }
 
 fn read_start(dir: &Path, path: &str) -> Option<String> {
-    let file = File::open(logs::file_inside(dir, path)?).ok()?;
-    let mut bytes = Vec::new();
-    file.take(MAX_FILE_BYTES).read_to_end(&mut bytes).ok()?;
+    let bytes = logs::read_start(dir, path, MAX_FILE_BYTES)?;
     Some(String::from_utf8_lossy(&bytes).into_owned())
 }
 

@@ -5,6 +5,7 @@ use crate::defects::Standing;
 use crate::defects::change::Effect;
 use crate::reports::service::result::{Scenario, ServiceFinding, ServiceResult, scenario_names};
 use crate::reports::service::sections::Section;
+use crate::reports::wording::distinct;
 
 const LABEL: &str = "Known defect";
 
@@ -53,7 +54,7 @@ impl ServiceResult {
     pub(in crate::reports) fn add_known_defects(&self, section: &mut Section) {
         let present = self.known_defects.iter().filter(|one| one.standing == Standing::Affected);
         let entries = present.map(|one| format!("{}: {} {}", one.name(), one.title, one.advice()));
-        for entry in without_repetitions(entries) {
+        for entry in distinct(entries) {
             section.text(LABEL, &entry);
         }
     }
@@ -61,7 +62,7 @@ impl ServiceResult {
     /// What the new version does about each defect.
     pub(in crate::reports) fn add_defect_changes(&self, section: &mut Section) {
         let changes = self.known_defects.iter().filter_map(KnownDefect::change_line);
-        let lines = without_repetitions(changes.map(|line| format!("the new version {line}")));
+        let lines = distinct(changes.map(|line| format!("the new version {line}")));
         section.text("Defects", &lines.join("\n"));
     }
 
@@ -106,14 +107,4 @@ impl ServiceResult {
             }
         }
     }
-}
-
-fn without_repetitions(lines: impl Iterator<Item = String>) -> Vec<String> {
-    let mut distinct = Vec::new();
-    for line in lines {
-        if !distinct.contains(&line) {
-            distinct.push(line);
-        }
-    }
-    distinct
 }
