@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use maud::{Html, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::{badge, diagram, plots};
+use super::{badge, diagram, plots, table_head};
 use crate::checks::{Finding, FindingResult, format_count, source_label};
 use crate::names::Outcome;
 use crate::reports::logs::LogTail;
@@ -242,17 +242,14 @@ fn delivery_histogram(cell: &CellReport) -> Html {
 fn passed_checks(cell: &CellReport) -> Html {
     let passed: Vec<_> =
         deciding_findings(cell).filter(|finding| finding.result == FindingResult::Holds).collect();
+    let headings = ["check", "expected", "observed", "items checked", "evidence source"];
     html! {
         @if !passed.is_empty() && !wording::was_interrupted(cell) {
             details {
                 summary { "Passed checks: " (passed.len()) }
                 div.scroll tabindex="0" role="group" aria-label="Passed checks" {
                     table {
-                        thead { tr {
-                            th scope="col" { "check" } th scope="col" { "expected" }
-                            th scope="col" { "observed" } th scope="col" { "items checked" }
-                            th scope="col" { "evidence source" }
-                        } }
+                        (table_head(&headings))
                         @for finding in passed {
                             tr {
                                 th scope="row" { (escape_line(&finding.check)) }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use maud::{Html, html};
 
-use super::{STYLE, badge, document, problem_summary, start_time};
+use super::{STYLE, badge, document, problem_summary, scrolling_table, section, start_time};
 use crate::checks::format_count;
 use crate::names::{Outcome, serialized_name};
 use crate::plan::external::EXTERNAL_SOURCE;
@@ -114,27 +114,26 @@ impl ConformancePage<'_> {
     fn problems(&self, id: &str, title: &str, outcomes: &[Outcome]) -> Html {
         let all = self.report.cells.iter().enumerate();
         let cells = Vec::from_iter(all.filter(|(_, cell)| outcomes.contains(&cell.outcome)));
-        html! {
-            @if !cells.is_empty() {
-                section aria-labelledby=(id) {
-                    h2 id=(id) { (title) }
-                    ul.wrong {
-                        @for (index, cell) in cells {
-                            li {
-                                (badge(cell.outcome, "")) " in the scenario "
-                                a href=(timeline(index)) { (escape_line(&cell.title)) }
-                                p { (with_code(&escape_line(&cell.about))) }
-                                p { b { (problem_summary(cell)) } }
-                                details {
-                                    summary { "Full reason" }
-                                    p { (escape_line(&cell.reason)) }
-                                }
-                            }
+        if cells.is_empty() {
+            return html! {};
+        }
+        let body = html! {
+            ul.wrong {
+                @for (index, cell) in cells {
+                    li {
+                        (badge(cell.outcome, "")) " in the scenario "
+                        a href=(timeline(index)) { (escape_line(&cell.title)) }
+                        p { (with_code(&escape_line(&cell.about))) }
+                        p { b { (problem_summary(cell)) } }
+                        details {
+                            summary { "Full reason" }
+                            p { (escape_line(&cell.reason)) }
                         }
                     }
                 }
             }
-        }
+        };
+        section(id, title, &body)
     }
 
     fn durability(&self) -> Html {
@@ -278,31 +277,29 @@ impl ConformancePage<'_> {
         let units = self.plans.iter().flat_map(|plan| &plan.units);
         let servers: BTreeSet<String> = units.filter_map(describe_own_server).collect();
         let has_cluster = self.report.run.servers.iter().any(|one| one.source == EXTERNAL_SOURCE);
-        html! {
-            section aria-labelledby="tested" {
-                h2 id="tested" { "Tested configuration" }
-                dl.facts {
-                    @for (name, tested) in versions {
-                        dt { (escape_short(name)) }
-                        dd { @for version in tested { div { (escape_line(version)) } } }
-                    }
-                    @if !servers.is_empty() {
-                        dt { "containers" }
-                        dd { @for server in &servers { div { (escape_line(server)) } } }
-                    }
-                    dt { "run" }
-                    dd { (start_time(self.report)) " UTC, by ackproof " (release) }
-                    dt { "command" } dd { code { (escape_line(&run.reproduce)) } }
+        let body = html! {
+            dl.facts {
+                @for (name, tested) in versions {
+                    dt { (escape_short(name)) }
+                    dd { @for version in tested { div { (escape_line(version)) } } }
                 }
-                @if has_cluster { p { (CLUSTER_NOTE) } }
-                p {
-                    "To check this page and " (CONFORMANCE_FILE)
-                    " against the evidence in this directory, run "
-                    code { "ackproof verify " (CONFORMANCE_FILE) " --expect " (root_hash) }
-                    "."
+                @if !servers.is_empty() {
+                    dt { "containers" }
+                    dd { @for server in &servers { div { (escape_line(server)) } } }
                 }
+                dt { "run" }
+                dd { (start_time(self.report)) " UTC, by ackproof " (release) }
+                dt { "command" } dd { code { (escape_line(&run.reproduce)) } }
             }
-        }
+            @if has_cluster { p { (CLUSTER_NOTE) } }
+            p {
+                "To check this page and " (CONFORMANCE_FILE)
+                " against the evidence in this directory, run "
+                code { "ackproof verify " (CONFORMANCE_FILE) " --expect " (root_hash) }
+                "."
+            }
+        };
+        section("tested", "Tested configuration", &body)
     }
 }
 
@@ -332,15 +329,5 @@ fn timeline(cell_index: usize) -> String {
 }
 
 fn table(id: &str, title: &str, headings: &[&str], rows: &Html) -> Html {
-    html! {
-        section aria-labelledby=(id) {
-            h2 id=(id) { (title) }
-            div.scroll role="group" aria-labelledby=(id) tabindex="0" {
-                table.grid {
-                    thead { tr { @for heading in headings { th scope="col" { (heading) } } } }
-                    tbody { (rows) }
-                }
-            }
-        }
-    }
+    section(id, title, &scrolling_table(id, headings, rows))
 }

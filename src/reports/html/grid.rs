@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Html, html};
 
-use super::{IndexedCell, badge};
+use super::{IndexedCell, badge, section};
 use crate::names::identity::{CellId, ScenarioId};
 use crate::reports::text::escape_line;
 use crate::reports::{Diagnostics, long_runs, wording};
@@ -38,43 +38,41 @@ pub(super) fn render(report: &RunReport, diagnostics: &Diagnostics) -> Html {
         let scenarios = properties.entry(&cell.property).or_default();
         scenarios.entry(&cell.scenario).or_default().push((index, cell));
     }
-    html! {
-        section aria-labelledby="grid" {
-            h2 id="grid" { "Scenarios and versions" }
-            form id="tools" hidden {
-                label for="find" { "Filter cells" }
-                input id="find" type="search" autocomplete="off";
-                span id="found" role="status" {}
-            }
-            div.scroll role="group" aria-labelledby="grid" tabindex="0" {
-                table.grid {
-                    thead {
-                        tr {
-                            td rowspan="2" {}
-                            @for (server, count) in &column_counts {
-                                th scope="colgroup" colspan=(count) { (escape_line(server)) }
-                            }
-                        }
-                        tr {
-                            @for (_, subject) in &columns { th scope="col" { (subject) } }
+    let body = html! {
+        form id="tools" hidden {
+            label for="find" { "Filter cells" }
+            input id="find" type="search" autocomplete="off";
+            span id="found" role="status" {}
+        }
+        div.scroll role="group" aria-labelledby="grid" tabindex="0" {
+            table.grid {
+                thead {
+                    tr {
+                        td rowspan="2" {}
+                        @for (server, count) in &column_counts {
+                            th scope="colgroup" colspan=(count) { (escape_line(server)) }
                         }
                     }
-                    @for (property, scenarios) in &properties {
-                        tbody {
-                            @for (scenario, cells) in scenarios {
-                                (scenario_row(property, scenario, cells, &columns, diagnostics))
-                            }
+                    tr {
+                        @for (_, subject) in &columns { th scope="col" { (subject) } }
+                    }
+                }
+                @for (property, scenarios) in &properties {
+                    tbody {
+                        @for (scenario, cells) in scenarios {
+                            (scenario_row(property, scenario, cells, &columns, diagnostics))
                         }
                     }
                 }
             }
-            p.soft {
-                "Counts are effects / deliveries. " b.mark { "L" } " " b.mark { "D" } " "
-                b.mark { "R" } ": lost, duplicated and reordered events. A scenario that expects "
-                "a loss passes when the loss is observed."
-            }
         }
-    }
+        p.soft {
+            "Counts are effects / deliveries. " b.mark { "L" } " " b.mark { "D" } " "
+            b.mark { "R" } ": lost, duplicated and reordered events. A scenario that expects "
+            "a loss passes when the loss is observed."
+        }
+    };
+    section("grid", "Scenarios and versions", &body)
 }
 
 fn scenario_row(

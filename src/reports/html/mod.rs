@@ -56,10 +56,7 @@ pub fn render(report: &RunReport, diagnostics: &Diagnostics) -> String {
             (risks_and_warnings(report))
             (crash_points(report))
             (grid::render(report, diagnostics))
-            section aria-labelledby="cells" {
-                h2 id="cells" { "Cells by severity" }
-                (cell_sections(&cells, diagnostics))
-            }
+            (section("cells", "Cells by severity", &cell_sections(&cells, diagnostics)))
             (broker_errors(diagnostics))
             (run_details(report, &report.run.workers))
         }
@@ -93,6 +90,23 @@ fn document(title: &str, style: &str, script: &str, body: &Html) -> String {
     page.into_string() + "\n"
 }
 
+fn section(id: &str, title: &str, body: &Html) -> Html {
+    html! { section aria-labelledby=(id) { h2 id=(id) { (title) } (body) } }
+}
+
+/// A table that scrolls sideways. `id` is that of its section.
+fn scrolling_table(id: &str, headings: &[&str], rows: &Html) -> Html {
+    html! {
+        div.scroll role="group" aria-labelledby=(id) tabindex="0" {
+            table.grid { (table_head(headings)) tbody { (rows) } }
+        }
+    }
+}
+
+fn table_head(headings: &[&str]) -> Html {
+    html! { thead { tr { @for heading in headings { th scope="col" { (heading) } } } } }
+}
+
 /// The name of the service, if every cell tested the same one.
 fn tested_service(report: &RunReport, diagnostics: &Diagnostics) -> Option<String> {
     let service = diagnostics.services.values().next()?;
@@ -115,33 +129,28 @@ fn cell_sections(cells: &[IndexedCell<'_>], diagnostics: &Diagnostics) -> Html {
 
 fn risks_and_warnings(report: &RunReport) -> Html {
     let lines = notices::lines(report);
-    html! {
-        @if !lines.is_empty() {
-            section aria-labelledby="risks" {
-                h2 id="risks" { "Risks and warnings" }
-                ul { @for line in &lines { li { (escape_line(line)) } } }
-            }
-        }
+    if lines.is_empty() {
+        return html! {};
     }
+    let body = html! { ul { @for line in &lines { li { (escape_line(line)) } } } };
+    section("risks", "Risks and warnings", &body)
 }
 
 fn broker_errors(diagnostics: &Diagnostics) -> Html {
     let Some(summary) = diagnostics.broker_errors.summary() else { return html! {} };
-    html! {
-        section aria-labelledby="errors" {
-            h2 id="errors" { "Errors in broker logs" }
-            p { (summary) }
-            dl.facts {
-                @for group in diagnostics.broker_errors.top_groups() {
-                    dt { (group.count) " ×" }
-                    dd {
-                        code { (text::escape_line_max(&group.example, 300)) } " "
-                        small { "first at " (escape_line(&group.location)) }
-                    }
+    let body = html! {
+        p { (summary) }
+        dl.facts {
+            @for group in diagnostics.broker_errors.top_groups() {
+                dt { (group.count) " ×" }
+                dd {
+                    code { (text::escape_line_max(&group.example, 300)) } " "
+                    small { "first at " (escape_line(&group.location)) }
                 }
             }
         }
-    }
+    };
+    section("errors", "Errors in broker logs", &body)
 }
 
 /// Forbids loading anything, and allows only the page's own script and style, in case a payload
@@ -219,28 +228,27 @@ fn badge(outcome: Outcome, count: &str) -> Html {
 /// The failed and inconclusive cells, with one sentence each.
 fn problem_list(cells: &[IndexedCell<'_>]) -> Html {
     let problems: Vec<_> = cells.iter().filter(|(_, cell)| wording::is_problem(cell)).collect();
-    html! {
-        @if !problems.is_empty() {
-            section aria-labelledby="wrong" {
-                h2 id="wrong" { "Failed and inconclusive cells" }
-                ul.wrong {
-                    @for (index, cell) in problems.iter().take(MAX_PROBLEMS) {
-                        li {
-                            (badge(cell.outcome, "")) " "
-                            a href={ "#c" (index) } { (escape_line(&cell.id)) }
-                            p { (escape_line(&cell.title)) ": " b { (problem_summary(cell)) } }
-                            @if let Some(fault) = &cell.notes.nearest_fault {
-                                p { (escape_line(&fault.to_string())) }
-                            }
-                        }
-                    }
-                    @if problems.len() > MAX_PROBLEMS {
-                        li { "and " (problems.len() - MAX_PROBLEMS) " more, in the table below" }
+    if problems.is_empty() {
+        return html! {};
+    }
+    let body = html! {
+        ul.wrong {
+            @for (index, cell) in problems.iter().take(MAX_PROBLEMS) {
+                li {
+                    (badge(cell.outcome, "")) " "
+                    a href={ "#c" (index) } { (escape_line(&cell.id)) }
+                    p { (escape_line(&cell.title)) ": " b { (problem_summary(cell)) } }
+                    @if let Some(fault) = &cell.notes.nearest_fault {
+                        p { (escape_line(&fault.to_string())) }
                     }
                 }
             }
+            @if problems.len() > MAX_PROBLEMS {
+                li { "and " (problems.len() - MAX_PROBLEMS) " more, in the table below" }
+            }
         }
-    }
+    };
+    section("wrong", "Failed and inconclusive cells", &body)
 }
 
 /// The lost, duplicated and reordered events, or else the first failed check, or else the reason.
@@ -274,69 +282,61 @@ fn problem_summary(cell: &CellReport) -> String {
 fn crash_points(report: &RunReport) -> Html {
     let Some(map) = &report.crash_map else { return html! {} };
     let cell_index = |id: &String| report.cells.iter().position(|cell| cell.id == *id);
-    html! {
-        section aria-labelledby="crashes" {
-            h2 id="crashes" { "Crash points" }
-            @for sentence in crash_map::sentences(map) { p { (sentence) } }
-            div.scroll role="group" aria-labelledby="crashes" tabindex="0" {
-                table.grid {
-                    thead { tr { @for name in crash_map::HEADINGS { th scope="col" { (name) } } } }
-                    tbody {
-                        @for (row, values) in map.rows.iter().zip(crash_map::rows(map)) {
-                            tr {
-                                th scope="row" {
-                                    @match cell_index(&row.cell) {
-                                        Some(index) => a href={ "#c" (index) } { (values[0]) },
-                                        None => (values[0]),
-                                    }
-                                }
-                                @for value in &values[1..] { td { (value) } }
-                            }
-                        }
+    let rows = html! {
+        @for (row, values) in map.rows.iter().zip(crash_map::rows(map)) {
+            tr {
+                th scope="row" {
+                    @match cell_index(&row.cell) {
+                        Some(index) => a href={ "#c" (index) } { (values[0]) },
+                        None => (values[0]),
                     }
                 }
+                @for value in &values[1..] { td { (value) } }
             }
         }
-    }
+    };
+    let body = html! {
+        @for sentence in crash_map::sentences(map) { p { (sentence) } }
+        (scrolling_table("crashes", &crash_map::HEADINGS, &rows))
+    };
+    section("crashes", "Crash points", &body)
 }
 
 fn run_details(report: &RunReport, workers: &[WorkerRun]) -> Html {
     let run = &report.run;
-    html! {
-        section aria-labelledby="run" {
-            h2 id="run" { "Run details" }
-            dl.facts {
-                dt { "root hash" } dd { code { (escape_line(&run.root_hash)) } }
-                dt { "suite hash" } dd { code { (escape_line(&run.suite_hash)) } }
-                dt { "run" }
-                dd { (escape_line(&run.id)) " by ackproof " (escape_line(&run.ackproof)) }
-                dt { "command" } dd { code { (escape_line(&shell_line(&run.command))) } }
-                dt { "host" }
+    let body = html! {
+        dl.facts {
+            dt { "root hash" } dd { code { (escape_line(&run.root_hash)) } }
+            dt { "suite hash" } dd { code { (escape_line(&run.suite_hash)) } }
+            dt { "run" }
+            dd { (escape_line(&run.id)) " by ackproof " (escape_line(&run.ackproof)) }
+            dt { "command" } dd { code { (escape_line(&shell_line(&run.command))) } }
+            dt { "host" }
+            dd {
+                (escape_line(&run.host.os)) ", kernel " (escape_line(&run.host.kernel)) ", "
+                (run.host.cpus) " CPUs, " (run.host.memory_mb) " MB, "
+                (escape_line(&run.host.engine))
+            }
+            @for server in &run.servers {
+                dt { (server.kind) " " (escape_line(&server.pin)) }
                 dd {
-                    (escape_line(&run.host.os)) ", kernel " (escape_line(&run.host.kernel)) ", "
-                    (run.host.cpus) " CPUs, " (run.host.memory_mb) " MB, "
-                    (escape_line(&run.host.engine))
-                }
-                @for server in &run.servers {
-                    dt { (server.kind) " " (escape_line(&server.pin)) }
-                    dd {
-                        (escape_line(&server.image)) " (" (escape_line(&server.source))
-                        ")"
-                        @if server.boot_ms > 0 { ", ready after " (format_seconds(server.boot_ms)) }
-                        " "
-                        code { (escape_line(&server.digest)) }
-                    }
-                }
-                @for worker in workers {
-                    dt { "worker " (escape_line(&worker.name)) }
-                    dd { "ready after " (format_seconds(worker.build_ms)) }
+                    (escape_line(&server.image)) " (" (escape_line(&server.source))
+                    ")"
+                    @if server.boot_ms > 0 { ", ready after " (format_seconds(server.boot_ms)) }
+                    " "
+                    code { (escape_line(&server.digest)) }
                 }
             }
-            p {
-                "To check these verdicts against the evidence in this directory, run "
-                code { "ackproof verify " (JSON_FILE) " --expect " (escape_line(&run.root_hash)) }
-                "."
+            @for worker in workers {
+                dt { "worker " (escape_line(&worker.name)) }
+                dd { "ready after " (format_seconds(worker.build_ms)) }
             }
         }
-    }
+        p {
+            "To check these verdicts against the evidence in this directory, run "
+            code { "ackproof verify " (JSON_FILE) " --expect " (escape_line(&run.root_hash)) }
+            "."
+        }
+    };
+    section("run", "Run details", &body)
 }

@@ -5,6 +5,7 @@ use maud::{Html, html};
 
 use super::{Page, badge, field, list, prose, risk_badge};
 use crate::names::Outcome;
+use crate::reports::html::section;
 use crate::reports::service::result::{Scenario, ServiceResult};
 use crate::reports::service::sections::{Content, Detail, Section, UNLIMITED, group_size};
 use crate::reports::text::{escape_line, escape_short};
@@ -16,39 +17,38 @@ impl Page<'_> {
     pub(super) fn findings(&self) -> Html {
         let ServiceResult { findings, risks, inconclusive, .. } = self.result;
         let [failed, undecided] = [Outcome::Fail, Outcome::Inconclusive].map(|one| badge(one, ""));
-        html! {
-            @if findings.len() + risks.len() + inconclusive.len() > 0 {
-                section aria-labelledby="findings" {
-                    h2 id="findings" { "Findings" }
-                    @for finding in findings.iter().take(MAX_CARDS) {
-                        article.card {
-                            (heading(&failed, &finding.headline, finding.also_in.len()))
-                            @let section = self.result.finding_section(finding, Detail::Full);
-                            dl {
-                                (self.fields(&section, prose))
-                                (self.timeline_field(&finding.example.scenario))
-                            }
-                        }
-                    }
-                    @for risk in risks {
-                        article.card.risk[!risk.is_denied] {
-                            @let badge = if risk.is_denied { failed.clone() } else { risk_badge() };
-                            (heading(&badge, &risk.headline, risk.also_in.len()))
-                            dl { (self.fields(&risk.section(Detail::Full), prose)) }
-                        }
-                    }
-                    @for group in inconclusive.iter().take(MAX_CARDS) {
-                        article.card.open {
-                            (heading(&undecided, group.explanation.headline, group.also_in.len()))
-                            dl { (self.fields(&group.section(Detail::Full), prose)) }
-                        }
-                    }
-                    @if findings.len().max(inconclusive.len()) > MAX_CARDS {
-                        p { "The " a href="#scenarios" { "scenarios" } " have further findings." }
+        if findings.len() + risks.len() + inconclusive.len() == 0 {
+            return html! {};
+        }
+        let body = html! {
+            @for finding in findings.iter().take(MAX_CARDS) {
+                article.card {
+                    (heading(&failed, &finding.headline, finding.also_in.len()))
+                    @let section = self.result.finding_section(finding, Detail::Full);
+                    dl {
+                        (self.fields(&section, prose))
+                        (self.timeline_field(&finding.example.scenario))
                     }
                 }
             }
-        }
+            @for risk in risks {
+                article.card.risk[!risk.is_denied] {
+                    @let badge = if risk.is_denied { failed.clone() } else { risk_badge() };
+                    (heading(&badge, &risk.headline, risk.also_in.len()))
+                    dl { (self.fields(&risk.section(Detail::Full), prose)) }
+                }
+            }
+            @for group in inconclusive.iter().take(MAX_CARDS) {
+                article.card.open {
+                    (heading(&undecided, group.explanation.headline, group.also_in.len()))
+                    dl { (self.fields(&group.section(Detail::Full), prose)) }
+                }
+            }
+            @if findings.len().max(inconclusive.len()) > MAX_CARDS {
+                p { "The " a href="#scenarios" { "scenarios" } " have further findings." }
+            }
+        };
+        section("findings", "Findings", &body)
     }
 
     pub(super) fn comparison(&self) -> Option<Html> {
@@ -71,12 +71,8 @@ impl Page<'_> {
 
     fn overview(&self, id: &str, title: &str, content: &Section) -> Html {
         let as_list = |text: &str| list(&Vec::from_iter(text.lines().map(String::from)));
-        html! {
-            section aria-labelledby=(id) {
-                h2 id=(id) { (escape_line(title)) }
-                dl { (self.fields(content, as_list)) }
-            }
-        }
+        let body = html! { dl { (self.fields(content, as_list)) } };
+        section(id, &escape_line(title), &body)
     }
 
     pub(super) fn fields(&self, section: &Section, format_text: fn(&str) -> Html) -> Html {

@@ -7,6 +7,7 @@ use maud::{Html, html};
 
 use super::Page;
 use crate::checks::format_count;
+use crate::reports::html::section;
 use crate::reports::service::facts::Coverage;
 use crate::reports::service::result::{MatrixEntry, Scenario};
 use crate::reports::text::escape_short;
@@ -32,31 +33,29 @@ impl Page<'_> {
         let placed = BTreeSet::from_iter(placed);
         let mut others = Vec::from_iter(&self.result.scenarios);
         others.retain(|scenario| !placed.contains(&scenario.cell));
-        html! {
-            section aria-labelledby="matrix" {
-                h2 id="matrix" { "Fault matrix" }
-                p.soft {
-                    "Each row is a fault, and each column a request of the service. "
-                    b { "=" } " links to an equivalent scenario that ran instead. "
-                    "A place is empty if it has no scenario."
-                }
-                @for (index, columns) in interactions.chunks(width).take(MAX_TABLES).enumerate() {
-                    @let label = format!("Fault matrix, part {}", index + 1);
-                    div.scroll role="group" aria-label=(label) tabindex="0" {
-                        (self.table(&possible, columns))
-                    }
-                }
-                @if omitted > 0 {
-                    p { "report.json has " (format_count(omitted, "more column")) "." }
-                }
-                @if !others.is_empty() {
-                    h3.part-title { "Other scenarios" }
-                    ul.others {
-                        @for other in others { li { (self.badge(other)) " " (self.link(other)) } }
-                    }
+        let body = html! {
+            p.soft {
+                "Each row is a fault, and each column a request of the service. "
+                b { "=" } " links to an equivalent scenario that ran instead. "
+                "A place is empty if it has no scenario."
+            }
+            @for (index, columns) in interactions.chunks(width).take(MAX_TABLES).enumerate() {
+                @let label = format!("Fault matrix, part {}", index + 1);
+                div.scroll role="group" aria-label=(label) tabindex="0" {
+                    (self.table(&possible, columns))
                 }
             }
-        }
+            @if omitted > 0 {
+                p { "report.json has " (format_count(omitted, "more column")) "." }
+            }
+            @if !others.is_empty() {
+                h3.part-title { "Other scenarios" }
+                ul.others {
+                    @for other in others { li { (self.badge(other)) " " (self.link(other)) } }
+                }
+            }
+        };
+        section("matrix", "Fault matrix", &body)
     }
 
     fn table(&self, entries: &[&MatrixEntry], columns: &[&String]) -> Html {

@@ -4,6 +4,7 @@ use maud::{Html, html};
 
 use super::{field, prose};
 use crate::reports::html::plots;
+use crate::reports::html::table_head;
 use crate::reports::service::rehearsal::steps::{HEADINGS, Steps};
 use crate::reports::service::rehearsal::{Field, List, Rehearsal};
 use crate::reports::text::{escape_line, escape_line_max};
@@ -45,7 +46,7 @@ fn steps(Steps { caption, plot, rows }: &Steps) -> Html {
         @if !rows.is_empty() {
             div.scroll role="group" aria-labelledby="upgrade-steps" tabindex="0" {
                 table {
-                    thead { tr { @for name in HEADINGS { th scope="col" { (name) } } } }
+                    (table_head(&HEADINGS))
                     tbody {
                         @for (index, row) in rows.iter().enumerate() {
                             tr class=[screen_only(index, PRINTED_STEPS)] {

@@ -4,6 +4,7 @@ use maud::{Html, html};
 
 use super::{Page, field, list, prose, timeline};
 use crate::names::Outcome;
+use crate::reports::html::section;
 use crate::reports::html::{MAX_CELLS_BYTES, RESERVED_BYTES_PER_CELL, cell, plots};
 use crate::reports::service::result::Scenario;
 use crate::reports::service::rulings::RuledDifferences;
@@ -45,13 +46,8 @@ impl Page<'_> {
             };
             section.into_string()
         });
-        let sections: String = sections.collect();
-        html! {
-            section aria-labelledby="scenarios" {
-                h2 id="scenarios" { "Scenarios" }
-                (Html::from_already_escaped(sections))
-            }
-        }
+        let body = Html::from_already_escaped(sections.collect());
+        section("scenarios", "Scenarios", &body)
     }
 
     fn content(&self, cell: &CellReport) -> Html {
