@@ -43,7 +43,7 @@ const SLICED: [&str; 14] = [
 pub(super) fn can_slice(unit: &Unit) -> bool {
     unit.script().is_none()
         && unit.checks.iter().all(|check| SLICED.contains(&check.name()))
-        && !unit.scope.faults.iter().any(|fault| fault.describe().receipt_needs_all_events)
+        && !unit.scope.faults.iter().any(|fault| fault.receipt_needs_all_events())
 }
 
 #[derive(Default)]

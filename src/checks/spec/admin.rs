@@ -3,7 +3,6 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::descriptor::{Descriptor, Trigger};
 use crate::names::{ID_PATTERN, TopicRole};
 
 /// An administrative action that runs after a phase.
@@ -20,17 +19,6 @@ pub struct AdminSpec {
     /// The phase after which the action runs.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub after: String,
-}
-
-impl AdminSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        let clause = match self.topic {
-            TopicRole::Source => "ACK-1",
-            TopicRole::Retry => "RTY-2",
-            TopicRole::DeadLetter => "DLQ-1",
-        };
-        Descriptor::new("admin", &self.id, Trigger::AfterPhase(&self.after), clause)
-    }
 }
 
 /// An administrative action.

@@ -6,7 +6,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::FailpointTrigger;
-use super::descriptor::{Descriptor, Trigger};
 use crate::names::ID_PATTERN;
 
 /// Synchronizes workers on one event. Every process of these workers must either pause at the
@@ -26,10 +25,6 @@ pub struct BarrierSpec {
 }
 
 impl BarrierSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        Descriptor::new("barrier", &self.id, Trigger::Failpoint(&self.when), "INB-2")
-    }
-
     /// Whether the processes of this worker must reach the barrier.
     pub(crate) fn includes(&self, worker: &str) -> bool {
         self.when.worker == worker || self.with.iter().any(|name| name == worker)

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 use self::schedule::SplitMix64;
 use super::FaultSpec;
 use super::cut::{NetworkFault, ServerRole};
-use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::frame::FrameAction;
 use super::http::HttpAction;
@@ -235,13 +234,6 @@ impl Environment {
 }
 
 impl ChaosSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        Descriptor {
-            affects_any_event: true,
-            ..Descriptor::new("chaos", &self.id, Trigger::Schedule, "LIFE-1")
-        }
-    }
-
     pub(crate) fn find(faults: &[FaultSpec]) -> Option<&Self> {
         faults.iter().find_map(|fault| match fault {
             FaultSpec::Chaos(spec) => Some(spec),

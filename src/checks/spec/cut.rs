@@ -4,7 +4,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::FailpointTrigger;
-use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use crate::names::{ID_PATTERN, ServerKind};
 
@@ -24,20 +23,6 @@ pub struct CutSpec {
     pub begins: CutTrigger,
     /// Time until the fault is healed.
     pub lasts: DurationSpec,
-}
-
-impl CutSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        let trigger = match &self.begins {
-            CutTrigger::At(failpoint) => Trigger::Failpoint(failpoint),
-            CutTrigger::InPhase(phase) => Trigger::InPhase { phase, frame: None },
-        };
-        Descriptor {
-            affects_any_event: true,
-            receipt_needs_all_events: true,
-            ..Descriptor::new("cut", &self.id, trigger, "LIFE-1")
-        }
-    }
 }
 
 /// The trigger of a network fault.

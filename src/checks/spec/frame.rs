@@ -10,7 +10,6 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::{EventRef, FailpointTrigger};
 use crate::names::{Failpoint, ID_PATTERN, SQL, ServerKind, kind_matches, serialized_name};
@@ -248,14 +247,6 @@ pub enum AfterFrame {
 }
 
 impl FrameSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        Descriptor {
-            restarts_worker: self.then == Some(AfterFrame::Restart),
-            affects_any_event: true,
-            ..Descriptor::new("frame", &self.id, Trigger::Frame(self), "PRD-2")
-        }
-    }
-
     /// The failpoint at which the worker pauses until it is killed, if it needs one.
     pub(crate) fn pause_before_kill(&self) -> Option<FailpointTrigger> {
         // A handler that gets no response from the database cannot move on to another event.

@@ -4,7 +4,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::FailpointTrigger;
-use super::descriptor::{Descriptor, Trigger};
 use super::stall::StallEnd;
 use crate::names::ID_PATTERN;
 
@@ -20,10 +19,4 @@ pub struct FreezeSpec {
     pub when: FailpointTrigger,
     /// The condition for resuming the process.
     pub until: StallEnd,
-}
-
-impl FreezeSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        Descriptor::new("freeze", &self.id, Trigger::Failpoint(&self.when), "LIFE-2")
-    }
 }

@@ -3,7 +3,6 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::descriptor::{Descriptor, Trigger};
 use crate::names::ID_PATTERN;
 
 /// Disconnects an unmodified consumer from the broker, and gives its partitions or subscription to
@@ -20,14 +19,4 @@ pub struct HandoverSpec {
     /// The phase after which the work moves. A later phase must publish more events.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub(crate) after: String,
-}
-
-impl HandoverSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        Descriptor {
-            affects_any_event: true,
-            receipt_needs_all_events: true,
-            ..Descriptor::new("handover", &self.id, Trigger::AfterPhase(&self.after), "LIFE-2")
-        }
-    }
 }

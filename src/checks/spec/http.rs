@@ -3,7 +3,6 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use crate::names::ID_PATTERN;
 
@@ -56,16 +55,6 @@ pub(crate) enum HttpAction {
     RateLimit,
     /// Respond with 503, without an effect.
     ServerError,
-}
-
-impl HttpFaultSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        Descriptor {
-            restarts_worker: self.action.kills(),
-            affects_any_event: true,
-            ..Descriptor::new("http", &self.id, Trigger::HttpCall(self), "LIFE-1")
-        }
-    }
 }
 
 impl HttpAction {

@@ -6,7 +6,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::cut::ServerRole;
-use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::outage::Interruption;
 use crate::names::interaction::{Dependency, Interaction, Operation};
@@ -249,15 +248,6 @@ impl InteractionFault {
 
     pub(crate) fn refuses_fetches(&self) -> bool {
         self.at.operation == Operation::Deliver && self.error == Some(RequestError::Forbidden)
-    }
-
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        let is_ended = matches!(self.then, Some(Interruption::Terminate | Interruption::Kill));
-        Descriptor {
-            restarts_worker: is_ended || self.action.ends_process(),
-            affects_any_event: true,
-            ..Descriptor::new("interaction", &self.id, Trigger::Interaction(self), "LIFE-1")
-        }
     }
 
     pub(crate) fn starts_second_instance(&self) -> bool {

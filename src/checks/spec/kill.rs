@@ -4,7 +4,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::FailpointTrigger;
-use super::descriptor::{Descriptor, Trigger};
 use crate::names::ID_PATTERN;
 
 /// The signal number on every Linux architecture.
@@ -24,16 +23,6 @@ pub struct KillSpec {
     /// A condition on earlier ACKs that must also be met before the kill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub earlier_acks: Option<EarlierAcks>,
-}
-
-impl KillSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        let trigger = Trigger::Failpoint(&self.when);
-        Descriptor {
-            restarts_worker: self.then == AfterKill::Restart,
-            ..Descriptor::new("kill", &self.id, trigger, "ACK-3")
-        }
-    }
 }
 
 /// The required state of the ACKs that the process sent earlier.

@@ -29,7 +29,7 @@ pub(crate) mod withhold;
 use std::collections::BTreeMap;
 
 use admin::AdminAction;
-use descriptor::{Descriptor, Trigger};
+use descriptor::Trigger;
 use frame::FrameTrigger;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -82,30 +82,6 @@ pub enum FaultSpec {
 }
 
 impl FaultSpec {
-    pub(crate) fn describe(&self) -> Descriptor<'_> {
-        match self {
-            Self::Kill(spec) => spec.describe(),
-            Self::Stall(spec) => spec.describe(),
-            Self::Freeze(spec) => spec.describe(),
-            Self::Barrier(spec) => spec.describe(),
-            Self::Withhold(spec) => spec.describe(),
-            Self::Admin(spec) => spec.describe(),
-            Self::Cut(spec) => spec.describe(),
-            Self::Frame(spec) => spec.describe(),
-            Self::Restart(spec) => spec.describe(),
-            Self::Skew(spec) => spec.describe(),
-            Self::Swap(spec) => spec.describe(),
-            Self::Terminate(spec) => spec.describe(),
-            Self::Chaos(spec) => spec.describe(),
-            Self::Outage(spec) => spec.describe(),
-            Self::Handover(spec) => spec.describe(),
-            Self::Http(spec) => spec.describe(),
-            Self::Interaction(spec) => spec.describe(),
-            Self::Republish(spec) => spec.describe(),
-            Self::RollingRestart(spec) => spec.describe(),
-        }
-    }
-
     /// The fault's id, which is unique within its scenario.
     pub fn id(&self) -> &str {
         self.describe().id
@@ -119,7 +95,7 @@ impl FaultSpec {
             Self::Chaos(spec) => {
                 spec.steps.iter().any(|step| is_target(step.fault.unavailable_server()))
             }
-            _ => is_target(self.describe().stops_server),
+            _ => is_target(self.stopped_server()),
         }
     }
 
@@ -137,8 +113,7 @@ impl FaultSpec {
 
     /// The phase in which the fault takes a server down, and the frame that triggers it, if any.
     pub(crate) fn outage_trigger(&self) -> Option<(&str, Option<&FrameTrigger>)> {
-        let descriptor = self.describe();
-        match (descriptor.stops_server, descriptor.trigger) {
+        match (self.stopped_server(), self.describe().trigger) {
             (Some(_), Trigger::InPhase { phase, frame }) => Some((phase, frame)),
             _ => None,
         }
@@ -174,7 +149,7 @@ impl FaultSpec {
 
     /// The worker that the fault ends and restarts.
     pub(crate) fn restarted_worker(&self) -> Option<&str> {
-        self.triggering_worker().filter(|_| self.describe().restarts_worker)
+        self.triggering_worker().filter(|_| self.restarts_worker())
     }
 
     /// The frame that triggers the fault: its name for each server, and which occurrence.

@@ -5,7 +5,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::cut::ServerRole;
-use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::frame::{FrameAction, FrameSpec, FrameTrigger};
 use crate::names::{ID_PATTERN, ServerKind};
@@ -50,17 +49,6 @@ pub(crate) enum Interruption {
 }
 
 impl OutageSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        Descriptor {
-            restarts_worker: matches!(
-                self.then,
-                Some(Interruption::Terminate | Interruption::Kill)
-            ),
-            affects_any_event: true,
-            ..Descriptor::new("outage", &self.id, Trigger::Request(&self.at), "LIFE-1")
-        }
-    }
-
     /// The `frame` fault that is equivalent to the first failure.
     pub(crate) fn first_failure(&self) -> FrameSpec {
         self.at.as_fault(&self.id, self.action)

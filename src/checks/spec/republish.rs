@@ -3,7 +3,6 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::descriptor::{Descriptor, Trigger};
 use crate::names::ID_PATTERN;
 
 /// Once the programs have finished their work, appends copies of their messages to a topic, with
@@ -21,13 +20,4 @@ pub struct RepublishSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub(crate) event: Option<u32>,
-}
-
-impl RepublishSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        Descriptor {
-            affects_any_event: true,
-            ..Descriptor::new("republish", &self.id, Trigger::EndOfWork, "ACK-3")
-        }
-    }
 }

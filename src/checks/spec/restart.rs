@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 use super::FaultSpec;
 use super::cut::ServerRole;
-use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::frame::FrameTrigger;
 use crate::names::pulsar_node::NodeRole;
@@ -51,16 +50,6 @@ pub struct RestartSpec {
 impl RestartSpec {
     pub(crate) fn freezes_followers(&self) -> bool {
         self.alone_for.is_some() || self.last_in_sync
-    }
-
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        let trigger = Trigger::InPhase { phase: &self.in_phase, frame: self.at.as_ref() };
-        Descriptor {
-            stops_server: Some(self.target.server()),
-            affects_any_event: true,
-            receipt_needs_all_events: true,
-            ..Descriptor::new("restart", &self.id, trigger, "ACK-1")
-        }
     }
 }
 

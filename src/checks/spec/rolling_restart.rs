@@ -3,7 +3,6 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::descriptor::{Descriptor, Trigger};
 use crate::names::ID_PATTERN;
 
 /// Restarts the instances of an unmodified consumer one after another, as a deployment does. The
@@ -23,13 +22,4 @@ pub struct RollingRestartSpec {
     /// Starts a new instance before each one stops, and does not start the old one again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) surge: bool,
-}
-
-impl RollingRestartSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        Descriptor {
-            affects_any_event: true,
-            ..Descriptor::new("rolling_restart", &self.id, Trigger::Schedule, "LIFE-2")
-        }
-    }
 }

@@ -5,7 +5,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::FaultSpec;
-use super::descriptor::{Descriptor, Trigger};
 use crate::names::ID_PATTERN;
 
 /// Clock skew for a worker. Not implemented.
@@ -20,15 +19,6 @@ pub struct SkewSpec {
     pub worker: String,
     /// Clock offset in seconds. A negative value sets the clock back.
     pub(crate) by_s: i32,
-}
-
-impl SkewSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        Descriptor {
-            affects_any_event: true,
-            ..Descriptor::new("skew", &self.id, Trigger::Start, "LIFE-2")
-        }
-    }
 }
 
 /// Why the runner cannot inject a fault, or `None` if it can.

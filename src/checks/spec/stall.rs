@@ -4,7 +4,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::FailpointTrigger;
-use super::descriptor::{Descriptor, Trigger};
 use crate::names::ID_PATTERN;
 
 /// Pauses a handler at a failpoint.
@@ -18,16 +17,6 @@ pub struct StallSpec {
     pub when: FailpointTrigger,
     /// The condition for resuming the handler.
     pub until: StallEnd,
-}
-
-impl StallSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        let trigger = Trigger::Failpoint(&self.when);
-        Descriptor {
-            receipt_needs_all_events: true,
-            ..Descriptor::new("stall", &self.id, trigger, "LIFE-2")
-        }
-    }
 }
 
 /// The condition that ends a `stall` or `freeze`.

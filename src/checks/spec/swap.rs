@@ -4,7 +4,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::cut::ServerRole;
-use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::frame::FrameTrigger;
 use super::restart::ShutdownMode;
@@ -42,18 +41,6 @@ pub struct SwapSpec {
     /// The steps that follow the last node, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub then: Vec<FollowUp>,
-}
-
-impl SwapSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        let trigger = Trigger::InPhase { phase: &self.in_phase, frame: self.at.as_ref() };
-        Descriptor {
-            stops_server: Some(self.target),
-            affects_any_event: true,
-            receipt_needs_all_events: true,
-            ..Descriptor::new("swap", &self.id, trigger, "VER-1")
-        }
-    }
 }
 
 /// One of the two versions of an upgrade path.

@@ -6,7 +6,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::FailpointTrigger;
-use super::descriptor::{Descriptor, Trigger};
 use super::kill::AfterKill;
 use crate::names::ID_PATTERN;
 
@@ -37,14 +36,4 @@ pub struct TerminateSpec {
     pub when: FailpointTrigger,
     /// Whether the worker restarts after it exits.
     pub then: AfterKill,
-}
-
-impl TerminateSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        let trigger = Trigger::Failpoint(&self.when);
-        Descriptor {
-            restarts_worker: self.then == AfterKill::Restart,
-            ..Descriptor::new("terminate", &self.id, trigger, "LIFE-3")
-        }
-    }
 }

@@ -3,7 +3,6 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::descriptor::{Descriptor, Trigger};
 use crate::names::ID_PATTERN;
 
 /// Leaves a topic or subscription uncreated.
@@ -19,17 +18,6 @@ pub struct WithholdSpec {
     #[serde(default)]
     #[schemars(regex(pattern = ID_PATTERN))]
     pub heal_in: Option<String>,
-}
-
-impl WithholdSpec {
-    pub(super) fn describe(&self) -> Descriptor<'_> {
-        let clause =
-            if self.piece == WithheldResource::DeadLetterTopic { "DLT-2" } else { "DLQ-1" };
-        Descriptor {
-            affects_any_event: self.piece == WithheldResource::Subscription,
-            ..Descriptor::new("withhold", &self.id, Trigger::Start, clause)
-        }
-    }
 }
 
 /// A topic or subscription that can be left uncreated.

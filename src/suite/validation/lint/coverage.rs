@@ -82,7 +82,7 @@ fn triggering_role(validator: &Validator, fault: &FaultSpec) -> Option<Role> {
 
 /// Whether the check reads something that the fault changes.
 fn observes(validator: &Validator, check: &CheckSpec, fault: &FaultSpec) -> bool {
-    if fault.describe().affects_any_event {
+    if fault.affects_any_event() {
         return true;
     }
     if event_set_of_check(check).is_some_and(|set| !can_affect_set(validator, fault, set)) {
