@@ -12,7 +12,7 @@ use crate::checks::spec::chaos::ChaosSpec;
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{
-    AuditRow, Event, FailpointHit, LogEntry, PlannedEvent, Process, ReadKind, SettleStep,
+    AuditRow, Event, FailpointHit, LogEntry, PlannedEvent, Process, ReadKind, Record, SettleStep,
 };
 use crate::names::{
     CallOutcome, Failpoint, LogCoordinates, Operation, Position, Role, RowStatus, TopicRole,
@@ -456,6 +456,18 @@ pub(crate) fn reported_deliveries(history: &History) -> BTreeMap<&str, Vec<Repor
         }
     }
     deliveries
+}
+
+/// The workers' reports of reaching a failpoint with one event, each with its record, in order.
+pub(crate) fn reports_at<'a>(
+    history: &'a History,
+    event: &str,
+    point: Failpoint,
+) -> impl Iterator<Item = (&'a Record, &'a FailpointHit)> + use<'a> {
+    history.records_for_event(event).filter_map(move |record| match &record.event {
+        Event::ClaimAt(hit) if hit.point == point => Some((record, hit)),
+        _ => None,
+    })
 }
 
 /// The processes that the runner started in a role other than consumer.

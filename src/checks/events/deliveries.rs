@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::late_redeliveries::ExtraCopies;
 use crate::checks::finding::{Tally, source_label};
 use crate::checks::queries::{
-    is_consumer, lock_waits, non_consumer_processes, source_positions, unsent_events,
+    is_consumer, lock_waits, non_consumer_processes, reports_at, source_positions, unsent_events,
     without_batch_index, writers_of,
 };
 use crate::checks::{Bound, Check, Finding, Missing, Named, Scope};
@@ -304,12 +304,10 @@ fn was_redelivered_elsewhere(
     delivery: &InFlightDelivery<'_>,
     event: &str,
 ) -> bool {
-    history.records_for_event(event).any(|record| {
+    reports_at(history, event, Failpoint::Received).any(|(record, hit)| {
         record.seq > delivery.probe_seq
-            && matches!(&record.event, Event::ClaimAt(at) if at.point == Failpoint::Received
-                && at.event == event
-                && at.process != *delivery.process
-                && is_consumer(history, &at.process))
+            && hit.process != *delivery.process
+            && is_consumer(history, &hit.process)
     })
 }
 

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::checks::finding::{Tally, format_count};
-use crate::checks::queries::{is_consumer, lock_waits, writers_of};
+use crate::checks::queries::{is_consumer, lock_waits, reports_at, writers_of};
 use crate::checks::{Check, Finding, Named, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
@@ -50,10 +50,7 @@ impl Check for OverlapSpec {
 }
 
 fn receivers<'a>(history: &'a History, event: &str) -> BTreeSet<&'a Process> {
-    let processes = history.records_for_event(event).filter_map(|record| match &record.event {
-        Event::ClaimAt(at) if at.point == Failpoint::Received => Some(&at.process),
-        _ => None,
-    });
+    let processes = reports_at(history, event, Failpoint::Received).map(|(_, hit)| &hit.process);
     processes.filter(|process| is_consumer(history, process)).collect()
 }
 

@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 use super::outages::confirmed_event;
 use crate::checks::fault_windows::stages_of;
 use crate::checks::finding::{Tally, format_count};
-use crate::checks::queries::{is_consumer, writers_of};
+use crate::checks::queries::{is_consumer, reports_at, writers_of};
 use crate::checks::{Check, Finding, Missing, Named, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{Event, FaultStage, Process};
+use crate::evidence::event::{FaultStage, Process};
 use crate::names::{EventSet, EvidenceSource, Failpoint, ID_PATTERN};
 
 /// Requires these events to have their effect while a fault is still active.
@@ -115,11 +115,8 @@ impl ProgressSpec {
             is_consumer(history, process)
                 && self.worker.as_ref().is_none_or(|worker| process.belongs_to(worker))
         };
-        history.records_for_event(event).find_map(|record| match &record.event {
-            Event::ClaimAt(at) if at.point == Failpoint::EffectCommitted && at.event == event => {
-                is_selected(&at.process).then_some((record.seq, &at.process))
-            }
-            _ => None,
+        reports_at(history, event, Failpoint::EffectCommitted).find_map(|(record, hit)| {
+            is_selected(&hit.process).then_some((record.seq, &hit.process))
         })
     }
 }

@@ -4,11 +4,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::checks::finding::Tally;
-use crate::checks::queries::is_consumer;
+use crate::checks::queries::{is_consumer, reports_at};
 use crate::checks::runner_stalls::RunnerStalls;
 use crate::checks::{Check, Finding, Named, Scope};
 use crate::evidence::History;
-use crate::evidence::event::Event;
 use crate::names::{EventSet, EvidenceSource, Failpoint};
 
 /// Requires each of these events to be handled within the ack timeout.
@@ -68,23 +67,15 @@ struct Handling {
 }
 
 fn handlings(history: &History, event: &str) -> Vec<Handling> {
-    let reports_at = |point: Failpoint| {
-        history.records_for_event(event).filter_map(move |record| match &record.event {
-            Event::ClaimAt(at) if at.point == point && at.event == event => {
-                Some((record.at_us, at))
-            }
-            _ => None,
-        })
-    };
-    reports_at(Failpoint::Received)
+    reports_at(history, event, Failpoint::Received)
         .filter(|(_, received)| is_consumer(history, &received.process))
-        .map(|(from_us, received)| {
-            let ack = reports_at(Failpoint::AckReturned).find(|(at_us, ack)| {
-                *at_us >= from_us
+        .map(|(start, received)| {
+            let ack = reports_at(history, event, Failpoint::AckReturned).find(|(end, ack)| {
+                end.at_us >= start.at_us
                     && ack.process == received.process
                     && ack.delivery == received.delivery
             });
-            Handling { from_us, to_us: ack.map(|(at_us, _)| at_us) }
+            Handling { from_us: start.at_us, to_us: ack.map(|(end, _)| end.at_us) }
         })
         .collect()
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use super::trigger::{self, FiredTrigger};
 use super::{Receipt, Stages, Unconfirmed};
 use crate::checks::format_count;
+use crate::checks::queries::reports_at;
 use crate::checks::spec::barrier::BarrierSpec;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
@@ -75,13 +76,9 @@ impl<'a> Barrier<'a> {
 
     /// Whether the process reported being held. The first one does so before the trigger's record.
     fn was_held(&self, process: &Process) -> bool {
-        self.history.records().iter().any(|record| {
-            let Event::ClaimAt(hit) = &record.event else { return false };
-            record.seq < self.release_seq
-                && hit.held
-                && hit.process == *process
-                && hit.point == self.spec.when.point
-                && hit.event == self.fired.event
+        let mut reports = reports_at(self.history, self.fired.event, self.spec.when.point);
+        reports.any(|(record, hit)| {
+            record.seq < self.release_seq && hit.held && hit.process == *process
         })
     }
 

@@ -4,7 +4,7 @@
 use super::Unconfirmed::NoEffect;
 use super::{Receipt, Stages, Unconfirmed, trigger};
 use crate::checks::format_count;
-use crate::checks::queries::role_of;
+use crate::checks::queries::{reports_at, role_of};
 use crate::checks::spec::kill::{KillSpec, SIGKILL};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Exit, FaultProbe, FaultStage, ProbeTiming, Process};
@@ -127,11 +127,7 @@ fn probes<'a>(
 }
 
 fn deliveries_before(seq: u64, event: &str, history: &History) -> usize {
-    let deliveries = history.records().iter().filter(|record| {
-        let Event::ClaimAt(hit) = &record.event else { return false };
-        record.seq < seq && hit.point == Failpoint::Received && hit.event == event
-    });
-    deliveries.count()
+    reports_at(history, event, Failpoint::Received).filter(|(record, _)| record.seq < seq).count()
 }
 
 /// The state of one event for one destination, before and after the kill.

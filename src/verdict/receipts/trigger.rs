@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Unconfirmed::NotTriggered;
 use super::{Receipt, Stages, Unconfirmed, frame, http};
+use crate::checks::queries::reports_at;
 use crate::checks::spec::descriptor::{Descriptor, Trigger};
 use crate::checks::spec::{EventRef, FailpointTrigger};
 use crate::evidence::History;
@@ -92,16 +93,9 @@ pub(super) fn deliveries_to_others<'a>(
     fired: FiredTrigger<'a>,
     history: &'a History,
 ) -> impl Iterator<Item = (u64, &'a Process)> {
-    history.records().iter().filter_map(move |record| match &record.event {
-        Event::ClaimAt(hit)
-            if hit.point == Failpoint::Received
-                && hit.event == fired.event
-                && hit.process != *fired.process =>
-        {
-            Some((record.seq, &hit.process))
-        }
-        _ => None,
-    })
+    let deliveries = reports_at(history, fired.event, Failpoint::Received);
+    let receivers = deliveries.map(|(record, hit)| (record.seq, &hit.process));
+    receivers.filter(move |(_, receiver)| *receiver != fired.process)
 }
 
 /// Whether a worker that ran when the fault began still had work at record `since_seq`: a publish,
