@@ -389,7 +389,10 @@ impl<'a> Activity<'a> {
                 && spec.destination.as_deref().is_none_or(|name| name == destination)
         });
         let workers: BTreeMap<&String, &WorkerSpec> = workers.collect();
-        if let Some(reason) = workers.keys().find_map(|name| self.crash_loop(name, event)) {
+        let has_received = |process: &Process| self.deliveries(process, event) > 0;
+        if let Some(reason) =
+            workers.keys().find_map(|name| self.crash_loop(name, event, has_received))
+        {
             return (WorkState::CrashLoop, reason);
         }
         let quiet_s = self.quiet_ms / 1000;
@@ -407,7 +410,7 @@ impl<'a> Activity<'a> {
             let Some((_, spec)) = workers.iter().find(|(name, _)| process.belongs_to(name)) else {
                 continue;
             };
-            if spec.program.is_none() || self.deliveries(process, event) > 0 {
+            if spec.program.is_none() || has_received(process) {
                 return self.classify_received(unit, pending, process, spec);
             }
             first_ready = first_ready.or(Some(process));
@@ -469,10 +472,16 @@ impl<'a> Activity<'a> {
         self.delivery_counts.get(&(process, event)).copied().unwrap_or(0)
     }
 
-    fn crash_loop(&self, worker: &str, event: &str) -> Option<String> {
-        let exits = self.exits.iter().filter(|(process, ..)| {
-            process.belongs_to(worker) && self.deliveries(process, event) > 0
-        });
+    fn crash_loop(
+        &self,
+        worker: &str,
+        event: &str,
+        has_received: impl Fn(&Process) -> bool,
+    ) -> Option<String> {
+        let exits = self
+            .exits
+            .iter()
+            .filter(|(process, ..)| process.belongs_to(worker) && has_received(process));
         let (times, (_, exit, output)) = (1..).zip(exits).last()?;
         (times >= CRASH_LOOP_EXITS).then(|| {
             format!(

@@ -5,7 +5,6 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use super::{Activity, Backlog, BacklogEntry, WorkState};
-use crate::checks::completion::limits::CRASH_LOOP_EXITS;
 use crate::checks::completion::rules::stall::proof_time;
 use crate::evidence::History;
 
@@ -32,14 +31,7 @@ fn classify(
     message: &str,
     deadline_s: u32,
 ) -> (WorkState, String) {
-    let exits = activity.exits.iter().filter(|(process, ..)| process.belongs_to(worker));
-    if let Some((times, (_, exit, output))) = (1_usize..).zip(exits).last()
-        && times >= CRASH_LOOP_EXITS
-    {
-        let reason = format!(
-            "crash loop: `{worker}` exited {times} times in a row with {message} unacknowledged, \
-             last with {exit}; its output ends with: {output}"
-        );
+    if let Some(reason) = activity.crash_loop(worker, message, |_| true) {
         return (WorkState::CrashLoop, reason);
     }
     let quiet_s = activity.quiet_ms / 1000;
