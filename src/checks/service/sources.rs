@@ -125,7 +125,7 @@ impl StateSpec {
                 let setting = comparison.run.names.ignore;
                 return Err(Incomparable::UnprovenSource { name: source, withheld, setting });
             }
-            caveats.push(Caveat::UnprovenSource { source, withheld: withheld.clone() });
+            caveats.push(Caveat::UnprovenSource { name: source, withheld: withheld.clone() });
         }
         Ok(caveats)
     }
