@@ -34,7 +34,6 @@ impl Check for EnvelopeSpec {
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         let verifier = PropertyVerifier::new(history, scope);
         let selected = history.event_ids(self.of);
-        let mut events_read = 0;
         for planned in history.planned_events().filter(|planned| selected.contains(&planned.event))
         {
             let event = planned.event.as_str();
@@ -44,7 +43,6 @@ impl Check for EnvelopeSpec {
                 continue;
             }
             tally.count_item();
-            events_read += 1;
             for copy in copies {
                 if copy.payload_sha256 != planned.payload_sha256 {
                     let bytes = copy.payload_bytes;
@@ -59,6 +57,7 @@ impl Check for EnvelopeSpec {
                 }
             }
         }
-        tally.finish(format!("read the messages of {}", format_count(events_read, "event")))
+        let events_read = format_count(tally.item_count(), "event");
+        tally.finish(format!("read the messages of {events_read}"))
     }
 }

@@ -36,12 +36,10 @@ impl Check for OffsetsSpec {
         let expected = format!("no committed offset or cursor moves backwards{unless}");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         let faults = with_frame_delays(fault_windows(history.records()), scope);
-        let mut compared = 0;
         let mut explained = 0;
         for (destination, samples) in samples_by_destination(history) {
             for (&(earlier_us, earlier), &(later_us, later)) in samples.iter().zip(&samples[1..]) {
                 tally.count_item();
-                compared += 1;
                 let Some(position) = lost_ack(earlier, later) else { continue };
                 let since_us = earlier_us.saturating_sub(LATE_COMMIT_US);
                 let recent_faults = faults
@@ -57,9 +55,9 @@ impl Check for OffsetsSpec {
                 }
             }
         }
+        let compared = format_count(tally.item_count(), "sample");
         tally.finish(format!(
-            "{} compared, {} explained by faults",
-            format_count(compared, "sample"),
+            "{compared} compared, {} explained by faults",
             format_count(explained, "backward move")
         ))
     }

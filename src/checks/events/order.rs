@@ -59,7 +59,6 @@ impl Check for OrderSpec {
         let log = (self.by == OrderBy::FirstEffect).then(|| history.cached(source_positions));
         let mut newest_by_stream = FxHashMap::default();
         let mut compared_keys = FxHashSet::default();
-        let mut compared = 0;
         for Step { event, destination } in steps {
             let Some((workload_index, key)) = workload.get(event).copied() else { continue };
             let log_position = log.as_ref().and_then(|log| Some(log.get(event)?.first()?.place));
@@ -74,7 +73,6 @@ impl Check for OrderSpec {
             // A key with only one event proves nothing about order.
             if rank != newest {
                 tally.count_item();
-                compared += 1;
                 compared_keys.insert(key);
             }
             // Pulsar may have trimmed an earlier copy, so the workload order has to agree.
@@ -85,9 +83,9 @@ impl Check for OrderSpec {
                 newest_by_stream.insert(stream, (rank, event));
             }
         }
+        let compared = format_count(tally.item_count(), "step");
         tally.finish(format!(
-            "{} compared across {} with multiple events",
-            format_count(compared, "step"),
+            "{compared} compared across {} with multiple events",
             format_count(compared_keys.len() as u64, "key")
         ))
     }

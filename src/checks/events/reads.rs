@@ -41,7 +41,6 @@ impl Check for ReadsSpec {
         // A redrive can assign new ids.
         let has_redriver = has_worker_with_role(history, Role::Redriver);
         let non_consumers = non_consumer_processes(history);
-        let mut reads = 0;
         for record in history.events() {
             let (event, position) = match record {
                 Event::ClaimAt(at)
@@ -54,7 +53,6 @@ impl Check for ReadsSpec {
                 _ => continue,
             };
             tally.count_item();
-            reads += 1;
             if let Some(position) = aborted.get(event) {
                 tally.fail_with_reason(event, format!("aborted read of {position}"));
             } else if !workload.contains(event) && !has_redriver {
@@ -65,7 +63,8 @@ impl Check for ReadsSpec {
                 tally.fail_with_reason(event, format!("phantom read: {reason}"));
             }
         }
-        tally.finish(format!("{} in deliveries and effects", format_count(reads, "read")))
+        let reads = format_count(tally.item_count(), "read");
+        tally.finish(format!("{reads} in deliveries and effects"))
     }
 }
 

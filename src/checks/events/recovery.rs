@@ -47,7 +47,6 @@ impl Check for RecoverySpec {
             return tally
                 .finish_undecided("the consumers have no ack timeout; use a fixed duration");
         };
-        let mut measured = 0;
         let mut longest_ms = 0;
         for Recovery { fault, destination, stalled_ms, starved_ms, within_ms } in
             measure_recoveries(history.records())
@@ -72,13 +71,10 @@ impl Check for RecoverySpec {
                 None => continue,
             }
             tally.count_item();
-            measured += 1;
             longest_ms = within_ms.unwrap_or(stalled_ms).max(longest_ms);
         }
-        tally.finish(format!(
-            "{} measured, longest {longest_ms} ms",
-            format_count(measured, "recovery")
-        ))
+        let measured = format_count(tally.item_count(), "recovery");
+        tally.finish(format!("{measured} measured, longest {longest_ms} ms"))
     }
 }
 

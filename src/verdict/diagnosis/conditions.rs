@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::checks::applicable;
 use crate::plan::Unit;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,14 +20,11 @@ impl Condition {
         let has_batches =
             options.any(|one| one.contains_key("batch_size") || one.contains_key("linger.ms"));
         let conditions = [
-            (Self::Partitions, unit.topology.partitions > 1),
-            (Self::Batches, has_batches),
-            (Self::Volume, unit.is_scaled()),
-            (Self::BadMessage, unit.has_bad_message()),
+            (unit.topology.partitions > 1, Self::Partitions),
+            (has_batches, Self::Batches),
+            (unit.is_scaled(), Self::Volume),
+            (unit.has_bad_message(), Self::BadMessage),
         ];
-        conditions
-            .into_iter()
-            .filter_map(|(condition, is_met)| is_met.then_some(condition))
-            .collect()
+        BTreeSet::from_iter(applicable(conditions))
     }
 }

@@ -136,10 +136,7 @@ pub(crate) struct RiskRun<'a> {
 impl RiskRun<'_> {
     /// A risk that `allow` can accept in one table has an assessment for each.
     pub(crate) fn assess(&self, risk: Risk) -> Vec<Assessment> {
-        let faults = self.faults.iter().filter_map(|fault| match fault {
-            FaultSpec::Interaction(spec) => Some(spec),
-            _ => None,
-        });
+        let faults = self.faults.iter().filter_map(FaultSpec::as_interaction);
         let assessment = match risk {
             Risk::Tombstone
             | Risk::Malformed
