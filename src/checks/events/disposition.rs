@@ -40,11 +40,9 @@ pub(crate) enum Disposition {
     /// The event is retained in the DLQ, or marked as dead in an outbox. It is not lost, but
     /// unresolved.
     DeadLettered,
-    /// The event is unacknowledged in the source or retry topic, or waiting in an outbox.
+    /// The event is unacknowledged in the source or retry topic, or waiting in an outbox. That
+    /// includes a message in flight, because all workers have stopped before the final reads.
     Backlog,
-    /// Delivered, but neither acknowledged nor nacked. All workers have stopped before the final
-    /// reads, so those show such a message as backlog.
-    InFlight,
     /// Log compaction removed it before any consumer received it, as the topic's policy allows.
     DeclaredDiscard,
 }
