@@ -10,25 +10,30 @@ use crate::suite::definition::options::ClientOptions;
 #[derive(Debug, Clone)]
 pub struct ClientLibrary {
     pub broker: BrokerKind,
-    /// One entry per manifest that declares the library's options.
-    options: Vec<ClientOptions>,
-    /// The versions that some manifest lists.
-    pub versions: BTreeSet<String>,
+    /// One entry per manifest.
     clients: Vec<ClientManifest>,
     /// Whether one of the workers in `--workers` uses the library.
     is_selected: bool,
 }
 
 impl ClientLibrary {
+    /// The versions that some manifest lists.
+    pub(crate) fn versions(&self) -> BTreeSet<&str> {
+        let defaults = self.clients.iter().map(|client| client.version.as_str());
+        let others = self.clients.iter().flat_map(|client| &client.others);
+        defaults.chain(others.map(|listed| listed.version.as_str())).collect()
+    }
+
     /// Whether some worker lists this version or can resolve it.
     pub(crate) fn supports_version(&self, version: &str) -> bool {
-        self.versions.contains(version)
+        self.versions().contains(version)
             || self.clients.iter().any(|client| client.can_resolve(version))
     }
 
     /// `None` if no manifest declares the library's options.
     pub(crate) fn declared_options(&self) -> Option<Vec<&ClientOptions>> {
-        (!self.options.is_empty()).then(|| self.options.iter().collect())
+        let options = Vec::from_iter(self.clients.iter().flat_map(|client| &client.options));
+        (!options.is_empty()).then_some(options)
     }
 }
 
@@ -42,15 +47,10 @@ impl ClientLibraries {
         for (broker, client) in &manifest.clients {
             let library = self.0.entry(client.library.clone()).or_insert_with(|| ClientLibrary {
                 broker: *broker,
-                options: Vec::new(),
-                versions: BTreeSet::new(),
                 clients: Vec::new(),
                 is_selected: false,
             });
-            library.options.extend(client.options.clone());
             library.clients.push(client.clone());
-            library.versions.insert(client.version.clone());
-            library.versions.extend(client.others.iter().map(|listed| listed.version.clone()));
         }
     }
 

@@ -21,7 +21,7 @@ pub(super) fn validate(loaded: &LoadedFiles, problems: &mut Vec<Problem>) {
         for (key, version) in [("from", &path.from), ("to", &path.to)] {
             if !library.supports_version(version) {
                 let message = format!("no worker can be built with {} {version}", path.library);
-                let help = suggest(version, library.versions.iter().map(String::as_str));
+                let help = suggest(version, library.versions());
                 let field = location.key(key);
                 problems.push(field.problem_with_suggestion(Rule::UnknownLibrary, message, help));
             }
