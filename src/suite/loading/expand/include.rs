@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::outline::{Content, Node};
-use super::source_map::MappedText;
+use super::source_map::{MappedText, Origin};
 use super::{RawDocument, Reporter, unexpanded, variables};
 use crate::suite::loading::discover::canonical_path;
 use crate::suite::loading::documents;
@@ -386,7 +386,7 @@ pub(super) fn write_files(
     let line_start = before_key.rfind('\n').map_or(0, |newline| newline + 1);
     let indent = " ".repeat(key.range.start - line_start);
     let push_generated = |mapped: &mut MappedText, text: &str| {
-        mapped.push_generated(&suite.file, key.range.clone(), text);
+        mapped.push(&suite.file, key.range.clone(), text, Origin::Generated);
     };
     push_generated(mapped, "\n");
     for file in files {
@@ -422,9 +422,9 @@ impl IncludedFile {
         };
         if path_list.start > line.start {
             mapped.push_verbatim(file, line.start..path_list.start);
-            mapped.push_generated(file, path_list.clone(), " []");
+            mapped.push(file, path_list.clone(), " []", Origin::Generated);
         }
-        mapped.push_generated(file, path_list.clone(), "\n");
+        mapped.push(file, path_list.clone(), "\n", Origin::Generated);
     }
 }
 

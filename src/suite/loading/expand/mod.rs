@@ -16,8 +16,8 @@ pub(crate) use include::FragmentsFile;
 use include::IncludedFile;
 pub(in crate::suite) use include::{FileLocation, IncludeCache};
 use outline::{Content, Node, Outline};
-use source_map::OriginalFile;
 pub(in crate::suite) use source_map::{MappedText, TokenMapping};
+use source_map::{Origin, OriginalFile};
 use variables::{Placeholder, ScenarioTemplate};
 
 use crate::suite::loading::problem::{MAX_PROBLEMS, Problem, too_many_problems};
@@ -262,7 +262,7 @@ impl Writer<'_> {
         self.mapped.push_verbatim(file, self.cursor..start);
         for (index, combination) in template.combinations.iter().enumerate() {
             if index > 0 {
-                self.mapped.push_generated(file, matrix_range.clone(), separator);
+                self.mapped.push(file, matrix_range.clone(), separator, Origin::Generated);
             }
             let mut cursor = start;
             for placeholder in &template.placeholders {
@@ -288,7 +288,7 @@ impl Writer<'_> {
             Some(name) => format!("`${{{name}}}` is `{text}` here"),
             None => "`$${` is `${` here".to_owned(),
         };
-        self.mapped.push_value(self.reporter.file, placeholder.range.clone(), &text, note);
+        self.mapped.push(self.reporter.file, placeholder.range.clone(), &text, Origin::Value(note));
     }
 
     fn reject_too_large(&mut self, range: &Range<usize>, message: &str) {

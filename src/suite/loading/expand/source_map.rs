@@ -66,7 +66,7 @@ struct Segment {
 }
 
 #[derive(Debug, Clone)]
-enum Origin {
+pub(super) enum Origin {
     Verbatim,
     /// Text that the expansion adds, such as the dash between two copies of a scenario.
     Generated,
@@ -105,28 +105,14 @@ impl MappedText {
         self.push(file, range, text, Origin::Verbatim);
     }
 
-    /// Appends text that is not in the file. Its problems are shown at `range`.
-    pub(super) fn push_generated(
+    /// Appends a text whose problems are shown at `range`.
+    pub(super) fn push(
         &mut self,
         file: &Arc<OriginalFile>,
         range: Range<usize>,
         text: &str,
+        origin: Origin,
     ) {
-        self.push(file, range, text, Origin::Generated);
-    }
-
-    /// Appends the value of the placeholder at `range`.
-    pub(super) fn push_value(
-        &mut self,
-        file: &Arc<OriginalFile>,
-        range: Range<usize>,
-        text: &str,
-        note: String,
-    ) {
-        self.push(file, range, text, Origin::Value(note));
-    }
-
-    fn push(&mut self, file: &Arc<OriginalFile>, range: Range<usize>, text: &str, origin: Origin) {
         if !text.is_empty() {
             let start = self.text.len();
             self.segments.push(Segment { start, file: Arc::clone(file), range, origin });
@@ -224,9 +210,9 @@ mod tests {
         let file_b = Arc::new(OriginalFile::new("b", "- ü"));
         let mut mapped = MappedText::new();
         mapped.push_verbatim(&file_a, 0..3);
-        mapped.push_value(&file_a, 3..7, "12345", "`${n}` is `12345`".to_owned());
+        mapped.push(&file_a, 3..7, "12345", Origin::Value("`${n}` is `12345`".to_owned()));
         mapped.push_verbatim(&file_a, 7..10);
-        mapped.push_generated(&file_a, 0..1, "- ");
+        mapped.push(&file_a, 0..1, "- ", Origin::Generated);
         mapped.push_verbatim(&file_b, 2..4);
         assert_eq!(mapped.text(), "x: 12345 y\n- ü");
         let original = |range: Range<usize>| {
