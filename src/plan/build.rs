@@ -12,7 +12,7 @@ use super::request::{self, Request};
 use super::selection::Selection;
 use super::unit::{FixedParts, UnitTarget, build_unit};
 use super::{
-    ControlRef, PLAN_VERSION, Plan, RepeatedRuns, UnitRole, baseline, chaos, gap,
+    ControlRef, PLAN_VERSION, Plan, RepeatedRuns, UnitRole, baseline, chaos, gap, ignored_options,
     optional_capabilities, reference, script, server_features, size,
 };
 use crate::evidence::hashing::sha256_of;
@@ -29,8 +29,11 @@ use crate::suite::loading::problem::Problem;
 use crate::suite::validation::rule::Rule;
 use crate::suite::validation::unsupported;
 
-/// Keeps the client options that have no effect: the caller removes them and warns about them.
-pub(super) fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan, Vec<Problem>> {
+/// Like [`super::build()`] for valid files, with a warning for each option that is left out.
+pub(crate) fn build_with_warnings(
+    loaded: &LoadedFiles,
+    request: &Request,
+) -> Result<(Plan, BTreeSet<String>), Vec<Problem>> {
     let (images, request) = Images::read(loaded, request)?;
     let trusts_version = !request.asks_cluster_for_features;
     let (images, request) = (&images, &request);
@@ -65,7 +68,9 @@ pub(super) fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan
         return Err(builder.problems);
     }
     let plan = reference::add_reference_units(builder.plan);
-    Ok(images.attach(chaos::adapt_units(plan)))
+    let mut plan = images.attach(chaos::adapt_units(plan));
+    let warnings = ignored_options::remove(&mut plan, &Vec::from_iter(request.all_manifests()));
+    Ok((plan, warnings))
 }
 
 struct PlanBuilder {

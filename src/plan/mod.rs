@@ -53,6 +53,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 
+pub(crate) use build::build_with_warnings;
 pub(crate) use filter::matching_cell_ids;
 use jiff::civil::Date;
 pub(crate) use reference::SERVICE_DELIVERIES;
@@ -93,17 +94,6 @@ pub const PLAN_VERSION: u32 = 2;
 pub(crate) fn build(loaded: &LoadedFiles, request: &Request) -> Result<Plan, Vec<Problem>> {
     fail_on_errors(validate(loaded))?;
     build_with_warnings(loaded, request).map(|(plan, _)| plan)
-}
-
-/// Like [`build()`] for valid files, with a warning for each option that is left out.
-pub(crate) fn build_with_warnings(
-    loaded: &LoadedFiles,
-    request: &Request,
-) -> Result<(Plan, BTreeSet<String>), Vec<Problem>> {
-    let mut plan = build::build_plan(loaded, request)?;
-    let manifests: Vec<_> = request.all_manifests().collect();
-    let warnings = ignored_options::remove(&mut plan, &manifests);
-    Ok((plan, warnings))
 }
 
 /// Everything that a run will do.

@@ -19,8 +19,7 @@ use crate::commands::planning::defaults::Suites;
 use crate::commands::planning::worker_dirs::WORKERS_DIR;
 use crate::names::{BrokerKind, Level};
 use crate::plan;
-use crate::suite::definition::vocabulary::CLAUSES;
-use crate::suite::reference::descriptions;
+use crate::suite::reference::descriptions::CLAUSES;
 use crate::suite::{LoadedFiles, Problem, scenario_id};
 
 /// Options of `ackproof list`.
@@ -120,9 +119,9 @@ fn list_validated(
 impl ScenarioList {
     /// Groups the scenarios by clause, in the contract's order.
     pub(crate) fn contract(&self) -> ContractCoverage {
-        let coverage = |clause: &&str| ClauseCoverage {
-            clause: (*clause).to_owned(),
-            requirement: requirement(clause).to_owned(),
+        let coverage = |&(clause, requirement): &(&str, &str)| ClauseCoverage {
+            clause: clause.to_owned(),
+            requirement: requirement.to_owned(),
             scenarios: self
                 .scenarios
                 .iter()
@@ -164,11 +163,6 @@ impl ContractCoverage {
         }
         text
     }
-}
-
-fn requirement(clause: &str) -> &'static str {
-    let entry = descriptions::CLAUSES.iter().find(|(id, _)| *id == clause);
-    entry.map_or("", |(_, description)| description)
 }
 
 /// Aligns the rows in columns, without trailing spaces.

@@ -186,7 +186,7 @@ pub(super) fn add_upgrade_paths(loaded: &mut LoadedFiles) {
             || scenario.workers.values().any(|worker| !worker.value.client.is_new())
     });
     let candidates = upgrades.flat_map(|(read, ..)| {
-        ["paths.yaml", "paths.yml"].map(|name| Path::new(&read.source.display).with_file_name(name))
+        ["paths.yaml", "paths.yml"].map(|name| read.source.path_beside(name))
     });
     let is_loaded = |path: &Path| loaded.sources().any(|source| Path::new(&source.display) == path);
     let files: BTreeSet<_> = candidates.filter(|path| path.is_file() && !is_loaded(path)).collect();
@@ -265,13 +265,16 @@ pub(super) fn complete_versions(loaded: &LoadedFiles, request: &mut Request) {
         let name = broker.to_string();
         let is_pinned = selected.iter().any(|(_, set)| set.contains_key(&ServerKind::from(broker)))
             || request.overrides.iter().any(|pin| pin::is_of_broker(pin, broker));
-        let is_needed = !request.excludes(broker)
-            && loaded.scenarios().any(|(.., scenario)| scenario.brokers.contains(&broker));
-        if !selected.is_empty() && is_needed && !is_pinned {
+        if !selected.is_empty() && needs_broker(loaded, request, broker) && !is_pinned {
             stderr::message(&format!("leaving out {name}: the pins have no version for it"));
             request.without.push(name);
         }
     }
+}
+
+fn needs_broker(loaded: &LoadedFiles, request: &Request, broker: BrokerKind) -> bool {
+    !request.excludes(broker)
+        && loaded.scenarios().any(|(.., scenario)| scenario.brokers.contains(&broker))
 }
 
 /// Names each broker whose scenarios are not planned because no worker has a client for it.
@@ -282,9 +285,7 @@ pub(super) fn report_brokers_without_client(loaded: &LoadedFiles, request: &Requ
         return;
     }
     for broker in BrokerKind::ALL {
-        let is_needed = !request.excludes(broker)
-            && loaded.scenarios().any(|(.., scenario)| scenario.brokers.contains(&broker));
-        if is_needed && !request.has_client_for(broker) {
+        if needs_broker(loaded, request, broker) && !request.has_client_for(broker) {
             stderr::message(&format!(
                 "leaving out {broker}: no selected worker has a client for it"
             ));

@@ -161,7 +161,7 @@ impl<'a> Resolver<'a> {
                 if wanted.replaced.contains(&name) {
                     continue;
                 }
-                let file = path_beside(source, &reference.file.value);
+                let file = source.path_beside(&reference.file.value);
                 match server_version(&file, *server, reference.service.as_deref()) {
                     Ok(version) => {
                         let release = Release::new(&name, &version);
@@ -187,7 +187,7 @@ impl<'a> Resolver<'a> {
                 if wanted.replaced.contains(product_of(library)) {
                     continue;
                 }
-                let file = path_beside(source, &reference.file.value);
+                let file = source.path_beside(&reference.file.value);
                 let found = self.client(&file, library).map_err(|error| {
                     cannot_follow(library, &file, &error).help(error.help().to_owned())
                 });
@@ -229,10 +229,6 @@ fn cannot_follow(name: &str, file: &Path, error: &dyn std::error::Error) -> Prob
         "cannot take the version of {name} from {}: {error}",
         file.display()
     ))
-}
-
-fn path_beside(source: &SourceFile, file: &str) -> PathBuf {
-    Path::new(&source.display).with_file_name(file)
 }
 
 fn server_version(

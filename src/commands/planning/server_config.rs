@@ -1,7 +1,7 @@
 //! Reads the configuration files of `--server-config`, or else those that the pins name.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::commands::stderr;
 use crate::names::user_file::{self, FileKind};
@@ -65,17 +65,13 @@ pub(crate) fn load_from_pins(loaded: &LoadedFiles) -> Result<ConfigFiles, Vec<Pr
     let mut problems = Vec::new();
     for pins in &loaded.pins {
         for (index, file) in pins.file.server_config.iter().enumerate() {
-            if let Err(error) = load(&path_beside(&pins.source, file), &mut files) {
+            if let Err(error) = load(&pins.source.path_beside(file), &mut files) {
                 let key = YamlPath::default().key("server_config").item(index);
                 problems.push(error.at_key(file, &pins.source, &key));
             }
         }
     }
     if problems.is_empty() { Ok(files) } else { Err(problems) }
-}
-
-fn path_beside(source: &SourceFile, file: &str) -> PathBuf {
-    Path::new(&source.display).with_file_name(file)
 }
 
 pub(crate) fn load(path: &Path, files: &mut ConfigFiles) -> Result<(), LoadError> {
@@ -123,7 +119,7 @@ pub(super) fn warn_of_unused_in_pins(loaded: &LoadedFiles, request: &Request, pl
         return;
     }
     for pins in &loaded.pins {
-        let paths = pins.file.server_config.iter().map(|file| path_beside(&pins.source, file));
+        let paths = pins.file.server_config.iter().map(|file| pins.source.path_beside(file));
         let names = Vec::from_iter(paths.map(|path| path.display().to_string()));
         warn_of_unused(&names, plan);
     }

@@ -11,6 +11,7 @@ mod untyped;
 use std::cmp::Ordering;
 use std::fmt;
 use std::ops::Range;
+use std::path::{Path, PathBuf};
 
 pub(in crate::suite) use enclosing::{Enclosing, Entry, IncompleteMapping};
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
@@ -135,6 +136,11 @@ impl SourceFile {
             is_built_in: false,
             has_skipped_suites: false,
         })
+    }
+
+    /// Resolves a path that the file gives relative to itself.
+    pub(crate) fn path_beside(&self, file: &str) -> PathBuf {
+        Path::new(&self.display).with_file_name(file)
     }
 
     pub(in crate::suite) fn mapped(&self) -> &MappedText {
