@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use super::pin::broker_named;
-use super::worker_dirs::WorkerManifests;
+use super::worker_dirs::{WorkerManifests, load_manifest};
 use crate::commands::stderr;
 use crate::plan::{Plan, Request};
-use crate::suite::definition::manifest::{self, WorkerManifest};
+use crate::suite::definition::manifest::WorkerManifest;
 use crate::suite::definition::pins::is_pin;
 use crate::suite::loading::notation;
 use crate::suite::loading::problem::ProblemDetails;
@@ -148,7 +148,7 @@ fn add_variant(
     for (worker, dir) in workers.iter() {
         if worker.is_usual && worker.client_named(name).is_some() {
             // Only the file still has the version placeholders.
-            let template = manifest::load(&dir.join("worker.yaml"))?;
+            let template = load_manifest(&dir.join("worker.yaml"))?;
             if let Some(variant) = template.pinned_variant(name, version, local) {
                 variants.push((variant, dir.clone()));
             }

@@ -20,6 +20,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use rayon::prelude::*;
 
 use self::worker_dirs::{WORKERS_DIR, WorkerManifests, load_manifest, manifest_paths};
 use super::stderr;
@@ -106,9 +107,11 @@ fn add_libraries<P: AsRef<Path>>(libraries: &mut ClientLibraries, paths: &[P], w
     }
     let nearby: BTreeSet<PathBuf> = dirs.iter().flat_map(|dir| manifest_paths(dir)).collect();
     let selected = workers.canonicalize().map(|dir| manifest_paths(&dir)).unwrap_or_default();
-    for path in &nearby {
+    let nearby = Vec::from_iter(nearby);
+    let manifests: Vec<_> = nearby.par_iter().map(|path| load_manifest(path)).collect();
+    for (path, manifest) in nearby.iter().zip(manifests) {
         // An invalid manifest is reported when its worker is used.
-        let Ok(manifest) = load_manifest(path) else { continue };
+        let Ok(manifest) = manifest else { continue };
         libraries.add_manifest(&manifest);
         if selected.contains(path) {
             libraries.mark_selected(&manifest);

@@ -88,12 +88,11 @@ pub(crate) fn manifest_paths(dir: &Path) -> Vec<PathBuf> {
 pub(crate) fn load_manifest(path: &Path) -> Result<WorkerManifest, Vec<Problem>> {
     static BY_TEXT: Mutex<BTreeMap<String, WorkerManifest>> = Mutex::new(BTreeMap::new());
     let Ok(text) = read_text(path, "") else { return manifest::load(path) };
-    let mut by_text = BY_TEXT.lock();
-    if let Some(parsed) = by_text.get(&text) {
+    if let Some(parsed) = BY_TEXT.lock().get(&text) {
         return Ok(parsed.clone());
     }
     let parsed = manifest::load(path)?;
-    by_text.insert(text, parsed.clone());
+    BY_TEXT.lock().insert(text, parsed.clone());
     Ok(parsed)
 }
 

@@ -69,7 +69,7 @@ fn a_cell_that_sets_a_newer_option_is_unsupported() {
 
 #[test]
 fn capabilities_follow_the_version() {
-    let java = manifest::load(&Path::new(WORKERS_DIR).join("java/worker.yaml")).unwrap();
+    let java = load_manifest(&Path::new(WORKERS_DIR).join("java/worker.yaml")).unwrap();
     for (version, expected) in [("4.0.2", false), ("4.1.0", true)] {
         let variant = java.pinned_variant("kafka-clients", version, None).unwrap();
         let client = &variant.clients[&BrokerKind::Kafka];
