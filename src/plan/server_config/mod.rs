@@ -120,10 +120,9 @@ pub(crate) fn apply(
         }
     }
     let selects_power_loss = has_only_power_losses(&plan);
+    let units_by_id = BTreeMap::from_iter(plan.units.iter().map(|unit| (&unit.id, unit)));
     for cell in &mut plan.cells {
-        let Some(subject) = plan.units.iter().find(|unit| unit.id == cell.subject) else {
-            continue;
-        };
+        let Some(&subject) = units_by_id.get(&cell.subject) else { continue };
         match obstacles::find(subject) {
             Some(lack) => cell.mark_unsupported(lack),
             // Most clusters rely on their replicas, and accept a loss of all nodes.
