@@ -2,7 +2,7 @@
 //! those that show something.
 
 use std::num::NonZeroU32;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Instant;
 use std::{fs, io};
 
@@ -16,7 +16,7 @@ use crate::commands::error::{Error, render_problems};
 use crate::commands::runner::options::{ProgressOutput, RunOptions};
 use crate::commands::runner::session::{FinishedCell, Session};
 use crate::commands::runner::{output_dir, progress};
-use crate::commands::{generated, stderr};
+use crate::commands::{generated, own_folders, stderr};
 use crate::host::env::health::cpu_count;
 use crate::plan::{Plan, Unit};
 use crate::suite::Problem;
@@ -180,8 +180,7 @@ impl<'a> TrialRunner<'a> {
 /// The output of an earlier search could be mistaken for that of this one. A failure only leaves
 /// files behind, so it does not end the search.
 fn remove_earlier_output(rounds_dir: &Path) {
-    let entries = fs::read_dir(rounds_dir).into_iter().flatten().flatten();
-    for path in entries.map(|entry| entry.path()).collect::<Vec<PathBuf>>() {
+    for path in own_folders::entries(rounds_dir) {
         if let Err(error) = remove_if_generated(&path) {
             stderr::message(&format!("cannot remove {}: {error}", path.display()));
         }

@@ -46,7 +46,6 @@ const SHAPES: [Shape; 7] = [
 /// What every tested version of the broker can do.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Servers {
-    pub(super) has_clusters: bool,
     pub(super) has_share_groups: bool,
     /// Whether two versions of the broker are compared, so that a rolling restart is an upgrade.
     pub(super) upgrades: bool,
@@ -106,7 +105,7 @@ impl Space {
             orders: spec.orders.iter().filter_map(|text| Order::parse(text)).collect(),
             spec,
             capabilities,
-            servers: Servers { has_clusters: true, has_share_groups: true, upgrades: false },
+            servers: Servers { has_share_groups: true, upgrades: false },
             fixed: OptionGroup::default(),
             fixed_limits: Vec::new(),
             forbidden: BTreeSet::new(),
@@ -155,7 +154,7 @@ impl Space {
 
     pub(super) fn has_clusters(&self) -> bool {
         match self.broker {
-            BrokerKind::Kafka => self.servers.has_clusters,
+            BrokerKind::Kafka => true,
             BrokerKind::Pulsar => false,
         }
     }

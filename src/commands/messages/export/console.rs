@@ -112,6 +112,6 @@ fn read_headers(column: &str) -> Option<Vec<(String, Content)>> {
     Some(headers.into_iter().map(|(name, value)| (name.to_owned(), content(&value))).collect())
 }
 
-fn content(column: &str) -> Content {
+pub(super) fn content(column: &str) -> Content {
     if column == NULL { Content::Null } else { Content::Text(column.to_owned()) }
 }

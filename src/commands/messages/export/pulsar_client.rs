@@ -4,6 +4,7 @@
 
 use serde::de::IgnoredAny;
 
+use super::console::content;
 use super::error::{Defect, ExportError};
 use super::{Content, MAX_MESSAGES, Message};
 
@@ -75,8 +76,4 @@ fn read_properties(list: &str) -> Option<Vec<(String, Content)>> {
         }
     }
     Some(properties)
-}
-
-fn content(text: &str) -> Content {
-    if text == "null" { Content::Null } else { Content::Text(text.to_owned()) }
 }
