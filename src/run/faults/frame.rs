@@ -2,20 +2,18 @@
 
 use std::time::Instant;
 
-use async_trait::async_trait;
-
 use super::injection::{Injection, last_for};
 use super::target::Target;
-use super::{Injector, kill, terminate};
+use super::{kill, terminate};
 use crate::checks::spec::cut::ServerRole;
 pub(crate) use crate::checks::spec::frame::{AfterFrame, FrameAction, FrameSpec};
 use crate::evidence::event::{ProbeTiming, Process};
 use crate::host::env::EnvError;
 use crate::names::event_id::event_id;
 
-#[async_trait]
-impl Injector for FrameSpec {
-    async fn on_frame_held(
+impl FrameSpec {
+    /// The proxy holds the fault's frame, which refers to `events`, until this returns.
+    pub(super) async fn on_frame_held(
         &self,
         process: &Process,
         events: &[String],
@@ -43,7 +41,8 @@ impl Injector for FrameSpec {
         }
     }
 
-    async fn after_frame(
+    /// The proxy has applied the fault's action to its frame.
+    pub(super) async fn after_frame(
         &self,
         process: &Process,
         events: &[String],
@@ -61,9 +60,7 @@ impl Injector for FrameSpec {
             AfterFrame::StayDead => Ok(()),
         }
     }
-}
 
-impl FrameSpec {
     /// Kills the process, and probes its events before and after. Some clients batch ACKs, so these
     /// are the events of the frame as well as the one that it is handling.
     async fn kill_between_probes(

@@ -1,8 +1,8 @@
 //! Injects faults, with one file for each kind.
 //!
 //! An injector only records what it did and saw. `verdict` decides from those records whether the
-//! fault was confirmed. Suites trigger an injector through [`Injector`], and chaos steps call the
-//! same functions.
+//! fault was confirmed. Phases and failpoints trigger an injector through [`Injector`], and chaos
+//! steps call the same functions.
 
 pub(crate) mod admin;
 pub(crate) mod barrier;
@@ -35,11 +35,7 @@ use async_trait::async_trait;
 
 use self::target::Target;
 pub(crate) use crate::checks::spec::FaultSpec;
-use crate::checks::spec::chaos::ChaosSpec;
-use crate::checks::spec::http::HttpFaultSpec;
-use crate::checks::spec::interaction::InteractionFault;
-use crate::checks::spec::skew::SkewSpec;
-use crate::evidence::event::{FailpointHit, Process};
+use crate::evidence::event::FailpointHit;
 use crate::host::env::EnvError;
 
 /// The occasions on which a fault can act. A fault implements those that concern it.
@@ -75,45 +71,12 @@ pub(crate) trait Injector: Send + Sync {
     ) -> Result<(), EnvError> {
         Ok(())
     }
-
-    /// The proxy holds the fault's frame, which refers to `events`, until this returns.
-    async fn on_frame_held(
-        &self,
-        _process: &Process,
-        _events: &[String],
-        _unit: &dyn Target,
-    ) -> Result<(), EnvError> {
-        Ok(())
-    }
-
-    /// The proxy has applied the fault's action to its frame.
-    async fn after_frame(
-        &self,
-        _process: &Process,
-        _events: &[String],
-        _unit: &dyn Target,
-    ) -> Result<(), EnvError> {
-        Ok(())
-    }
 }
 
-/// A schedule has its own trigger, `run::faults::triggers::chaos`.
-impl Injector for ChaosSpec {}
+/// Stands for a fault that acts on none of those occasions.
+struct TriggeredElsewhere;
 
-/// `run::faults::triggers::interaction` calls its `on_call` with the request.
-impl Injector for HttpFaultSpec {}
-
-/// `run::faults::triggers::interaction` calls `interaction::inject`.
-impl Injector for InteractionFault {}
-
-/// Not implemented. The planner marks its cells as unsupported, so they never run.
-impl Injector for SkewSpec {}
-
-/// Only the subject knows the end of its work, so `run::service` injects this fault.
-impl Injector for crate::checks::spec::republish::RepublishSpec {}
-
-/// A rolling restart paces the workload, so `run::service` injects it too.
-impl Injector for crate::checks::spec::rolling_restart::RollingRestartSpec {}
+impl Injector for TriggeredElsewhere {}
 
 impl FaultSpec {
     pub(crate) fn injector(&self) -> &dyn Injector {
@@ -125,18 +88,19 @@ impl FaultSpec {
             Self::Withhold(spec) => spec,
             Self::Admin(spec) => spec,
             Self::Cut(spec) => spec,
-            Self::Frame(spec) => spec,
             Self::Restart(spec) => spec,
-            Self::Skew(spec) => spec,
             Self::Swap(spec) => spec,
             Self::Terminate(spec) => spec,
-            Self::Chaos(spec) => spec,
-            Self::Outage(spec) => spec,
             Self::Handover(spec) => spec,
-            Self::Republish(spec) => spec,
-            Self::RollingRestart(spec) => spec,
-            Self::Http(spec) => spec,
-            Self::Interaction(spec) => spec,
+            // `triggers::interaction` injects these at a request.
+            Self::Frame(_) | Self::Outage(_) | Self::Http(_) | Self::Interaction(_)
+            // A schedule has its own trigger, `triggers::chaos`.
+            | Self::Chaos(_)
+            // `run::service` injects these, because only the subject knows the end of its work, and
+            // a rolling restart paces the workload.
+            | Self::Republish(_) | Self::RollingRestart(_)
+            // Not implemented. The planner marks its cells as unsupported, so they never run.
+            | Self::Skew(_) => &TriggeredElsewhere,
         }
     }
 }

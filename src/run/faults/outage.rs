@@ -3,11 +3,9 @@
 
 use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
-
 use super::injection::{Injection, last_for};
 use super::target::Target;
-use super::{Injector, kill, terminate};
+use super::{kill, terminate};
 use crate::checks::spec::cut::ServerRole;
 use crate::checks::spec::outage::{Interruption, OutageSpec};
 use crate::evidence::event::{FaultStage, ProbeTiming, Process};
@@ -17,12 +15,11 @@ use crate::names::event_id::event_id;
 
 const ACK_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-#[async_trait]
-impl Injector for OutageSpec {
-    async fn after_frame(
+impl OutageSpec {
+    /// Runs from the first failed request until the process is back at work.
+    pub(super) async fn after_frame(
         &self,
         process: &Process,
-        _events: &[String],
         unit: &dyn Target,
     ) -> Result<(), EnvError> {
         let injection = Injection::new(&self.id, unit);

@@ -11,7 +11,7 @@ use super::downtime::{self, READY_TIMEOUT};
 use super::injection::{Injection, POLL_INTERVAL, last_for};
 use super::target::{ServerControl, Target};
 use crate::checks::spec::restart::{RestartSpec, RestartTarget, ShutdownMode, Takedown};
-use crate::evidence::event::{FaultStage, Process};
+use crate::evidence::event::FaultStage;
 use crate::host::env::EnvError;
 use crate::host::wait;
 use crate::servers::brokers::kafka::leadership::Leadership;
@@ -65,16 +65,6 @@ impl Injector for RestartSpec {
         };
         loss.inject(active).await?;
         injection.record_healing(cluster.await_recovery(&unit.names().source).await);
-        Ok(())
-    }
-
-    async fn on_frame_held(
-        &self,
-        _process: &Process,
-        _events: &[String],
-        unit: &dyn Target,
-    ) -> Result<(), EnvError> {
-        downtime::hold_frame(Injection::new(&self.id, unit)).await;
         Ok(())
     }
 }
@@ -209,8 +199,8 @@ mod tests {
     use super::*;
     use crate::checks::spec::duration::DurationSpec;
     use crate::checks::spec::frame::{FrameSelector, FrameTrigger};
-    use crate::names::{Failpoint, ServerKind};
-    use crate::run::faults::fake::{FakeUnit, paused};
+    use crate::names::ServerKind;
+    use crate::run::faults::fake::FakeUnit;
 
     fn restart(how: Takedown, alone_for: Option<DurationSpec>) -> RestartSpec {
         RestartSpec {
@@ -269,10 +259,9 @@ mod tests {
             which: FrameSelector::Event(1),
         };
         let restart = RestartSpec { at: Some(at), ..restart(Takedown::Killed, None) };
-        let process = paused(Failpoint::Received, "e-1").process;
-        let hold = restart.on_frame_held(&process, &[], &unit);
-        let (restarted, released) = tokio::join!(restart.during_phase("flow", &unit), hold);
-        restarted.and(released).expect("a receipt");
+        let hold = downtime::hold_frame(Injection::new(&restart.id, &unit));
+        let (restarted, ()) = tokio::join!(restart.during_phase("flow", &unit), hold);
+        restarted.expect("a receipt");
         let expected = ["state", "down Killed", "ask", "release", "back Killed", "probe"];
         assert_eq!(unit.calls(), expected);
     }

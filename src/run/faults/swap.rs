@@ -9,7 +9,7 @@ use super::target::{Outcome, ServerControl, Target};
 use crate::checks::spec::admin::AdminAction;
 use crate::checks::spec::cut::{NetworkFault, ServerRole};
 pub(crate) use crate::checks::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeSide};
-use crate::evidence::event::{FaultStage, FollowUp, Process};
+use crate::evidence::event::{FaultStage, FollowUp};
 use crate::host::env::EnvError;
 use crate::host::wait;
 use crate::names::pulsar_node::PulsarNode;
@@ -46,16 +46,6 @@ impl Injector for SwapSpec {
             }
             unit.let_settle().await;
         }
-        Ok(())
-    }
-
-    async fn on_frame_held(
-        &self,
-        _process: &Process,
-        _events: &[String],
-        unit: &dyn Target,
-    ) -> Result<(), EnvError> {
-        downtime::hold_frame(Injection::new(&self.id, unit)).await;
         Ok(())
     }
 }

@@ -20,6 +20,7 @@ use crate::names::interaction::{CLAIM, Dependency, Interaction, Operation};
 use crate::names::unique_names::UniqueNames;
 use crate::names::{ServerKind, kind_matches};
 use crate::plan::Unit;
+use crate::run::faults::downtime::hold_frame;
 use crate::run::faults::injection::Injection;
 use crate::run::faults::target::Proxy;
 use crate::run::faults::triggers::{check_injection, frame_receipt};
@@ -232,8 +233,12 @@ pub(crate) async fn on_held(
         return wait_for_release(context, spec, process).await;
     }
     context.wait_until_registered(process).await;
-    let outcome = fault.injector().on_frame_held(process, &frame.events, context).await;
-    check_injection(context, fault.id(), outcome);
+    if let FaultSpec::Frame(spec) = fault {
+        let outcome = spec.on_frame_held(process, &frame.events, context).await;
+        check_injection(context, fault.id(), outcome);
+    } else if matches!(fault, FaultSpec::Restart(_) | FaultSpec::Swap(_)) {
+        hold_frame(Injection::new(fault.id(), context)).await;
+    }
 }
 
 /// The proxy has acted on a frame, and has not closed its connection yet.

@@ -198,9 +198,12 @@ fn run_injector(
 ) {
     context.spawn(|context| async move {
         context.wait_until_registered(&process).await;
-        let outcome = match fault.as_interaction() {
-            Some(spec) => faults::interaction::inject(spec, &process, context.as_ref()).await,
-            None => fault.injector().after_frame(&process, &events, context.as_ref()).await,
+        let unit = context.as_ref();
+        let outcome = match &fault {
+            FaultSpec::Interaction(spec) => faults::interaction::inject(spec, &process, unit).await,
+            FaultSpec::Frame(spec) => spec.after_frame(&process, &events, unit).await,
+            FaultSpec::Outage(spec) => spec.after_frame(&process, unit).await,
+            _ => Ok(()),
         };
         check_injection(&context, fault.id(), outcome);
         let is_disconnected = fault.frame_action().is_some_and(FrameAction::disconnects);
