@@ -38,7 +38,6 @@ impl<'a> Injection<'a> {
     }
 
     /// Records that a request of this process has triggered the fault.
-    #[cfg(feature = "servers")]
     pub(crate) fn record_request(self, process: &Process, event: Option<String>) {
         self.record(FaultStage::Triggered { process: Some(process.clone()), point: None, event });
     }

@@ -54,19 +54,14 @@ impl SwapSpec {
     /// Pulsar's upgrade guide takes the bookies before the brokers, and leaves ZooKeeper as it is.
     /// A rollback reverses that, so a broker is never newer than a bookie.
     fn servers_in_order<'a>(&self, unit: &'a dyn Target) -> Vec<&'a dyn ServerControl> {
-        match (self.target, unit.cluster()) {
-            (ServerRole::Database, _) => vec![unit.container(self.target)],
-            (ServerRole::Broker, None) => {
-                [unit.container(self.target)].into_iter().chain(unit.followers()).collect()
-            }
-            (ServerRole::Broker, Some(cluster)) => {
-                let mut nodes = cluster.nodes();
-                nodes.remove(&PulsarNode::ZOOKEEPER);
-                match self.to {
-                    UpgradeSide::New => nodes.into_values().collect(),
-                    UpgradeSide::Old => nodes.into_values().rev().collect(),
-                }
-            }
+        let (ServerRole::Broker, Some(cluster)) = (self.target, unit.cluster()) else {
+            return unit.all_nodes(self.target);
+        };
+        let mut nodes = cluster.nodes();
+        nodes.remove(&PulsarNode::ZOOKEEPER);
+        match self.to {
+            UpgradeSide::New => nodes.into_values().collect(),
+            UpgradeSide::Old => nodes.into_values().rev().collect(),
         }
     }
 
