@@ -10,12 +10,12 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 use tokio::sync::{Mutex as AsyncMutex, Semaphore, watch};
 
-use crate::evidence::event::{Exit, Process};
+use crate::evidence::event::Process;
 use crate::host::env::EnvError;
 use crate::host::env::health::cpu_count;
 use crate::host::process::spawner::{ProcessSpec, Spawner};
 use crate::names::{BrokerKind, Cause};
-use crate::run::worker::calls::{CALL_WORKER_LOG, Reply, Request};
+use crate::run::worker::calls::{CALL_WORKER_LOG, Request};
 use crate::run::worker::hello::Hello;
 use crate::run::worker::live::{LiveWorker, OutputConfig, WorkerMessage};
 use crate::run::worker::protocol::{BrokerAddress, FromWorker};
@@ -181,12 +181,6 @@ pub(crate) struct CallWorker {
     client_count: AtomicU32,
 }
 
-pub(super) enum WorkerOutput {
-    Reply(Reply),
-    Exit(Exit),
-    Invalid(String),
-}
-
 impl CallWorker {
     pub(super) fn live(&self) -> &Arc<LiveWorker> {
         &self.process.live
@@ -214,20 +208,8 @@ impl CallWorker {
     }
 
     /// Cancelling this loses no output.
-    pub(super) async fn next_output(&self) -> WorkerOutput {
-        let mut messages = self.process.messages.lock().await;
-        loop {
-            return match messages.recv().await {
-                Some(WorkerMessage::Credit(_)) => continue,
-                Some(WorkerMessage::Reply(_, reply)) => WorkerOutput::Reply(reply),
-                Some(WorkerMessage::Ended(_, exit)) => WorkerOutput::Exit(exit),
-                Some(WorkerMessage::Garbage(_, error)) => WorkerOutput::Invalid(error.to_string()),
-                Some(WorkerMessage::Message(_, FromWorker::Bye { error: Some(error), .. })) => {
-                    WorkerOutput::Invalid(format!("reported a fatal error: {error}"))
-                }
-                _ => WorkerOutput::Invalid(String::from("left the call protocol")),
-            };
-        }
+    pub(super) async fn next_message(&self) -> Option<WorkerMessage> {
+        self.process.messages.lock().await.recv().await
     }
 
     pub(super) fn protocol_error(&self, problem: &str) -> ClassifiedError {

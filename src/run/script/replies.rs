@@ -1,6 +1,5 @@
 //! Records the replies of a script's worker as they arrive, and applies them to the state.
 
-use super::pool::WorkerOutput;
 use super::session::{Halt, Session};
 use super::state::{Party, RunningCall};
 use crate::checks::spec::kill::SIGKILL;
@@ -10,35 +9,44 @@ use crate::evidence::event::{Event, Exit};
 use crate::host::env::EnvError;
 use crate::names::{CallOutcome, Cause, Properties};
 use crate::run::worker::calls::Reply;
+use crate::run::worker::live::WorkerMessage;
+use crate::run::worker::protocol::FromWorker;
 use crate::servers::pool::ClassifiedError;
 
 impl Session<'_> {
     /// Returns only if the script cannot continue.
     pub(super) async fn listen(self) -> Result<(), Halt> {
         loop {
-            let output = self.worker.next_output().await;
-            self.handle(output)?;
+            match self.worker.next_message().await {
+                Some(WorkerMessage::Credit(_)) => continue,
+                Some(WorkerMessage::Reply(_, reply)) => self.handle_reply(reply)?,
+                other => return Err(self.halt_for(other)),
+            }
             self.shared.replied.notify_waiters();
         }
     }
 
-    fn handle(self, output: WorkerOutput) -> Result<(), Halt> {
-        match output {
-            WorkerOutput::Reply(reply) => self.handle_reply(reply),
-            WorkerOutput::Invalid(problem) => Err(self.protocol_error(&problem)),
+    fn halt_for(self, message: Option<WorkerMessage>) -> Halt {
+        let problem = match message {
             // The runner has sent no signal, so SIGKILL is taken to be from the OOM killer.
-            WorkerOutput::Exit(Exit::Signal(SIGKILL)) => {
+            Some(WorkerMessage::Ended(_, Exit::Signal(SIGKILL))) => {
                 let error = EnvError::new("worker", "it was killed");
-                Err(Halt::Error(ClassifiedError { cause: Cause::Oom, error }))
+                return Halt::Error(ClassifiedError { cause: Cause::Oom, error });
             }
-            WorkerOutput::Exit(exit @ Exit::Signal(_)) => {
+            Some(WorkerMessage::Ended(_, exit @ Exit::Signal(_))) => {
                 let process = self.worker.process().clone();
                 let exited = Event::WorkerExited { process, exit, signalled_by_us: None };
                 self.unit.recorder.record(exited);
-                Err(Halt::Recorded)
+                return Halt::Recorded;
             }
-            WorkerOutput::Exit(exit) => Err(self.protocol_error(&format!("exited with {exit}"))),
-        }
+            Some(WorkerMessage::Ended(_, exit)) => format!("exited with {exit}"),
+            Some(WorkerMessage::Garbage(_, error)) => error.to_string(),
+            Some(WorkerMessage::Message(_, FromWorker::Bye { error: Some(error), .. })) => {
+                format!("reported a fatal error: {error}")
+            }
+            _ => String::from("left the call protocol"),
+        };
+        self.protocol_error(&problem)
     }
 
     fn handle_reply(self, reply: Reply) -> Result<(), Halt> {

@@ -121,11 +121,6 @@ impl ProxyHooks for Weak<Hooks> {
         wire::frame_kinds(server).into_iter().collect()
     }
 
-    /// The frame hook takes its place.
-    fn injection_for(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<FrameInjection> {
-        None
-    }
-
     async fn hold(&self, injection: &FrameInjection, _: &Process, _: &Frame) {
         let faults = self.upgrade().map(|hooks| hooks.faults.clone());
         if let (Some(faults), Ok(id)) = (faults, injection.fault.parse()) {
