@@ -123,7 +123,7 @@ impl CohortDriver {
         injector.run().await;
         drop(job_slots);
         if unit.lease == LeaseKind::Own {
-            shared.call_workers.retain(|key| key.broker_url != server.broker_url(key.broker));
+            shared.call_workers.drop_clients_of(&server);
             server.shut_down().await;
         } else if !shared.is_ending()
             && let Err(error) = injector.restore().await

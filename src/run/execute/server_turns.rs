@@ -25,8 +25,8 @@ pub(super) struct ServerTurns {
 
 /// The time in which one broker or cluster is up. Its units share this, and the last one ends it.
 pub(super) struct Turn {
-    lease: Lease,
-    boot_key: ServerKey,
+    /// With its boot key. `None` for a dedicated broker, which its unit boots and stops itself.
+    broker: Option<(Lease, ServerKey)>,
     /// One permit for each node.
     permits: SetOnce<OwnedSemaphorePermit>,
 }
@@ -49,8 +49,8 @@ impl ServerTurns {
         let mut queue = Vec::new();
         for group in groups {
             let [lease, _] = group[0].leases();
-            let boot_key = boot_key(&lease, units);
-            let turn = Arc::new(Turn { lease, boot_key, permits: SetOnce::new() });
+            let key = (lease.1 != LeaseKind::Own).then(|| boot_key(&lease, units));
+            let turn = Arc::new(Turn { broker: Some(lease).zip(key), permits: SetOnce::new() });
             // A cluster that is too large for the machine runs alone.
             queue.push((Arc::downgrade(&turn), node_count(group[0]).min(capacity)));
             by_unit.extend(group.iter().map(|unit| (unit.id.clone(), Arc::clone(&turn))));
@@ -61,7 +61,11 @@ impl ServerTurns {
 
     /// The brokers that boot only when their turn begins.
     pub(super) fn leases(&self) -> BTreeSet<Lease> {
-        self.by_unit.lock().values().map(|turn| turn.lease.clone()).collect()
+        self.by_unit
+            .lock()
+            .values()
+            .filter_map(|turn| Some(turn.broker.as_ref()?.0.clone()))
+            .collect()
     }
 
     pub(super) fn take(&self, unit: &Unit) -> Option<Arc<Turn>> {
@@ -73,15 +77,16 @@ impl Turn {
     /// Waits for the turn, and starts to boot its broker unless that is dedicated.
     pub(super) async fn begin(&self, shared: &SharedState) {
         self.permits.wait().await;
-        shared.servers.add_as(&self.lease, self.boot_key.clone());
+        if let Some((lease, key)) = &self.broker {
+            shared.servers.add_as(lease, key.clone());
+        }
     }
 
     pub(super) async fn end(self, shared: &SharedState) {
-        // A unit stops its dedicated broker itself.
-        if self.lease.1 != LeaseKind::Own
-            && let Ok(server) = shared.servers.acquire(&self.lease).await
+        if let Some((lease, _)) = &self.broker
+            && let Ok(server) = shared.servers.acquire(lease).await
         {
-            shared.call_workers.retain(|key| key.broker_url != server.broker_url(key.broker));
+            shared.call_workers.drop_clients_of(&server);
             server.shut_down().await;
         }
     }

@@ -134,7 +134,7 @@ impl Executor {
     /// The caller holds the server's lock exclusively.
     async fn remove(&self, lease: &Lease) {
         if let Ok(server) = self.shared.servers.acquire(lease).await {
-            self.shared.call_workers.retain(|key| key.broker_url != server.broker_url(key.broker));
+            self.shared.call_workers.drop_clients_of(&server);
         }
         self.shared.servers.retire(lease).await;
         self.with_use(lease, |server| {

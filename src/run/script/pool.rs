@@ -19,7 +19,7 @@ use crate::run::worker::calls::{CALL_WORKER_LOG, Request};
 use crate::run::worker::hello::Hello;
 use crate::run::worker::live::{LiveWorker, OutputConfig, WorkerMessage};
 use crate::run::worker::protocol::{BrokerAddress, FromWorker};
-use crate::servers::pool::ClassifiedError;
+use crate::servers::pool::{ClassifiedError, Server};
 
 const HELLO_TIMEOUT: Duration = Duration::from_secs(90);
 /// A worker that never sends `hello` must not hold up the others.
@@ -95,14 +95,16 @@ impl WorkerPool {
         }
     }
 
-    /// Kills the other idle workers.
-    pub(crate) fn retain(&self, keep: impl Fn(&WorkerKey) -> bool) {
-        self.idle.lock().retain(|worker| keep(&worker.key));
+    /// Kills the idle workers that are connected to this broker.
+    pub(crate) fn drop_clients_of(&self, server: &Server) {
+        self.idle
+            .lock()
+            .retain(|CallWorker { key, .. }| key.broker_url != server.broker_url(key.broker));
     }
 
     /// Kills the idle workers, and waits until every worker's process tree is gone.
     pub(crate) async fn shut_down(&self) {
-        self.retain(|_| false);
+        self.idle.lock().clear();
         self.live_trees.closed().await;
     }
 
