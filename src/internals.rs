@@ -111,8 +111,6 @@ pub use crate::{
     run::execute::NextAction,
     run::worker::build::{build as build_worker, lock_files_hash},
     servers::brokers::{Broker, UnitNames, connect as connect_broker, server_spec as broker_spec},
-    servers::effects::postgres::{
-        EffectsDatabase, UnitDatabase, server_spec as postgres_spec, worker_url,
-    },
+    servers::effects::postgres::{EffectsDatabase, UnitDatabase, server_spec as postgres_spec},
     servers::pool::{NO_ADDRESSES, server_spec},
 };

@@ -89,7 +89,8 @@ async fn run_case(
         connection.execute(AssertSqlSafe(sql.clone())).await?;
     }
 
-    let rows = unit.audit_rows(ReadKind::Final).await?;
+    let mut rows = Vec::new();
+    unit.stream_audit_rows(ReadKind::Final, |row| rows.push(row)).await?;
     let changes: Vec<String> = rows.iter().map(abbreviate).collect();
     assert_eq!(changes.join(" "), case.changes, "{name}");
     for row in &rows {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ackproof::internals::{EffectsDatabase, postgres_spec, worker_url};
+use ackproof::internals::{EffectsDatabase, postgres_spec};
 
 use super::{Container, docker, free_addresses, wait_until_ready};
 
@@ -21,7 +21,9 @@ impl DatabaseServer {
         let container = Container::start(&postgres_spec(pin, &BTreeMap::new(), addresses), port);
         let effects_db = EffectsDatabase::connect_lazy(port);
         wait_until_ready("the database", async || effects_db.probe_ready().await).await;
-        Self { container, effects_db, worker_url: worker_url(port) }
+        let worker_url =
+            format!("postgres://ackproof_worker:ackproof-worker@127.0.0.1:{port}/ackproof");
+        Self { container, effects_db, worker_url }
     }
 
     /// Runs a shell script in the container, with `PGUSER` and `PGDATABASE` set.

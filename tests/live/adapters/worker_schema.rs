@@ -63,7 +63,8 @@ async fn batches_are_audited_row_by_row_in_commit_order() {
         ] {
             workers[worker].execute(AssertSqlSafe(sql)).await.unwrap();
         }
-        let rows = unit.audit_rows(ReadKind::Final).await.unwrap();
+        let mut rows = Vec::new();
+        unit.stream_audit_rows(ReadKind::Final, |row| rows.push(row)).await.unwrap();
         // `I3` is an insert for event `e-0003`.
         let changes: Vec<String> =
             rows.iter().map(|row| format!("{}{}", &row.operation[..1], &row.event[5..])).collect();

@@ -132,8 +132,8 @@ impl UnitDatabase {
         self.fetch_sql(sql, "index the audit table").await.map(drop)
     }
 
-    /// Passes each row of [`Self::audit_rows`] to `sink`.
-    pub(crate) async fn stream_audit_rows(
+    /// Passes the audit rows of all effects to `sink`, in commit order.
+    pub async fn stream_audit_rows(
         &self,
         read_kind: ReadKind,
         mut sink: impl FnMut(AuditRow) + Send,

@@ -31,7 +31,7 @@ use sqlx::postgres::{PgArguments, PgConnectOptions, PgPoolOptions, PgRow};
 use sqlx::query::Query;
 use sqlx::{AssertSqlSafe, ConnectOptions as _, Connection, PgPool, Postgres, Row};
 
-use crate::evidence::event::{AuditRow, Process, ReadKind};
+use crate::evidence::event::Process;
 use crate::host::containers::spec::{ServerAddresses, ServerSpec};
 use crate::host::env::{EnvError, LockWait};
 use crate::names::ServerKind;
@@ -207,10 +207,6 @@ impl EffectsDatabase {
         })
     }
 
-    pub async fn close(&self) {
-        self.pool.close().await;
-    }
-
     async fn fetch_one(&self, sql: &'static str, error_message: &str) -> Result<PgRow, EnvError> {
         sqlx::query(sql).fetch_one(&self.pool).await.map_err(|e| EnvError::new(error_message, e))
     }
@@ -231,18 +227,11 @@ async fn acquire_with_retry(pool: &PgPool) -> sqlx::Result<PoolConnection<Postgr
     }
 }
 
-/// The workers' URL for the shared database. Their role has no access to the audit table.
-pub fn worker_url(proxy_port: u16) -> String {
-    worker_url_for(DATABASE, proxy_port)
-}
-
-fn worker_url_for(database: &str, proxy_port: u16) -> String {
-    format!("postgres://{WORKER}:{WORKER_PASSWORD}@127.0.0.1:{proxy_port}/{database}")
-}
-
 impl UnitDatabase {
+    /// The workers' role has no access to the audit table.
     pub(crate) fn worker_url(&self, proxy_port: u16) -> String {
-        worker_url_for(self.database_name(), proxy_port)
+        let database = self.database_name();
+        format!("postgres://{WORKER}:{WORKER_PASSWORD}@127.0.0.1:{proxy_port}/{database}")
     }
 
     pub fn schema(&self) -> &str {
@@ -311,13 +300,6 @@ impl UnitDatabase {
             pages = pages_accessed(plan.iter().map(|line| line.get(0)));
         }
         Ok((pages, handling_log_rows + merged_log_rows))
-    }
-
-    /// The audit rows of all effects, in commit order.
-    pub async fn audit_rows(&self, read_kind: ReadKind) -> Result<Vec<AuditRow>, EnvError> {
-        let mut rows = Vec::new();
-        self.stream_audit_rows(read_kind, |row| rows.push(row)).await?;
-        Ok(rows)
     }
 
     /// Counts the distinct events that a redriver has recorded as republished.

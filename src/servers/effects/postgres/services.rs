@@ -49,14 +49,6 @@ pub(super) struct EffectEntry {
 pub struct ServiceLogin {
     pub user: String,
     pub password: &'static str,
-    pub database: &'static str,
-}
-
-impl ServiceLogin {
-    pub fn url(&self, proxy_port: u16) -> String {
-        let Self { user, password, database } = self;
-        format!("postgres://{user}:{password}@127.0.0.1:{proxy_port}/{database}")
-    }
 }
 
 impl EffectsDatabase {
@@ -309,7 +301,7 @@ impl UnitDatabase {
     pub async fn create_login(&self, process: &Process) -> Result<ServiceLogin, EnvError> {
         let user = self.login_name(process);
         self.allow_login(&user, WORKER_PASSWORD).await?;
-        Ok(ServiceLogin { user, password: WORKER_PASSWORD, database: DATABASE })
+        Ok(ServiceLogin { user, password: WORKER_PASSWORD })
     }
 
     pub(super) fn login_name(&self, process: &Process) -> String {
