@@ -111,7 +111,7 @@ pub fn frame_kinds(server: ServerKind) -> Vec<String> {
     }
 }
 
-/// The request kinds that `ConnectionParser::success_response` supports.
+/// The request kinds whose success a fault can fake with `ConnectionParser::success_response`.
 pub fn fakeable_kinds(server: ServerKind) -> Vec<String> {
     match server {
         ServerKind::Kafka => ["ProduceRequest", "OffsetCommitRequest"].map(String::from).into(),
@@ -302,20 +302,12 @@ impl ConnectionParser {
     }
 
     /// Fakes the server's success response to a request that it will never receive. The response is
-    /// empty if the client expects none, and `None` if the request is not supported.
+    /// empty if the client expects none, and `None` if the request is not supported. Also answers a
+    /// Pulsar subscription, which an overlap needs and no fault can name.
     pub fn success_response(&self, request: &Frame) -> Option<Vec<u8>> {
-        self.can_fake(request).then(|| self.fake_success(request))?
-    }
-
-    /// Builds a successful response. Also answers a Pulsar subscription, which an overlap needs and
-    /// no fault can name.
-    pub(crate) fn fake_success(&self, request: &Frame) -> Option<Vec<u8>> {
-        let is_supported = request.kind == "Subscribe" || self.can_fake(request);
+        let can_fake = |server| fakeable_kinds(server).contains(&request.kind);
+        let is_supported = request.kind == "Subscribe" || self.server.is_some_and(can_fake);
         is_supported.then(|| self.dissector.success_response(&request.bytes))?
-    }
-
-    fn can_fake(&self, request: &Frame) -> bool {
-        self.server.is_some_and(|server| fakeable_kinds(server).contains(&request.kind))
     }
 
     /// Makes a request fail, unless a real broker could not return this error for it.

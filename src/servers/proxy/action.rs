@@ -290,6 +290,6 @@ impl Connection<'_> {
     }
 
     fn success_response(&self, request: &Frame) -> Option<Vec<u8>> {
-        self.parser.as_ref()?.lock().fake_success(request)
+        self.parser.as_ref()?.lock().success_response(request)
     }
 }
