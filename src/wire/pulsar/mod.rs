@@ -61,7 +61,7 @@ pub(super) struct PulsarDissector {
 
 impl Dissector for PulsarDissector {
     fn peek_kind(&self, _direction: Direction, frame_start: &[u8]) -> Option<String> {
-        let (name, _) = command::name_and_id_field(parse_base_command(frame_start)?.0)?;
+        let (name, _) = command::name_and_id_field(parse_base_command(frame_start.get(4..)?)?.0)?;
         Some(name.to_owned())
     }
 
@@ -217,9 +217,9 @@ impl PulsarDissector {
     }
 }
 
-/// The type and fields of a frame's `BaseCommand`, and the bytes that follow it.
-fn parse_base_command(frame: &[u8]) -> Option<(u64, Vec<Field<'_>>, &[u8])> {
-    let mut rest = frame.get(4..)?;
+/// The type and fields of a frame's `BaseCommand`, and the bytes that follow it. `rest` is the
+/// frame after its length.
+pub(crate) fn parse_base_command(mut rest: &[u8]) -> Option<(u64, Vec<Field<'_>>, &[u8])> {
     let length = take_length(&mut rest)?;
     let base = decode_fields(take(&mut rest, length)?)?;
     Some((varint_field(&base, field::base::TYPE)?, base, rest))
@@ -227,7 +227,12 @@ fn parse_base_command(frame: &[u8]) -> Option<(u64, Vec<Field<'_>>, &[u8])> {
 
 /// The type and fields of the command inside the `BaseCommand`, and the bytes that follow it.
 pub(crate) fn parse_command(frame: &[u8]) -> Option<(u64, Vec<Field<'_>>, &[u8])> {
-    let (command_type, base, rest) = parse_base_command(frame)?;
+    parse_unframed(frame.get(4..)?)
+}
+
+/// The same for a frame without its length.
+pub(crate) fn parse_unframed(content: &[u8]) -> Option<(u64, Vec<Field<'_>>, &[u8])> {
+    let (command_type, base, rest) = parse_base_command(content)?;
     // A command's field number equals its type.
     let body = decode_fields(bytes_fields(&base, command_type).last()?)?;
     Some((command_type, body, rest))

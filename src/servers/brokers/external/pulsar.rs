@@ -11,7 +11,7 @@ use crate::wire::protobuf::{self, Value};
 use crate::wire::pulsar::command::{
     CLOSE_CONSUMER, CLOSE_PRODUCER, CONNECT, CONNECTED, ERROR, LOOKUP_RESPONSE, TOPIC_MIGRATED,
 };
-use crate::wire::pulsar::encode_command;
+use crate::wire::pulsar::{encode_command, parse_unframed};
 
 // Fields of `CommandConnect`.
 const CLIENT_VERSION: u64 = 1;
@@ -30,8 +30,6 @@ const ERROR_MESSAGE: u64 = 3;
 /// The fields that name a topic's next broker when it is closed or migrated.
 const NEXT_URLS: [u64; 2] = [3, 4];
 
-type Fields<'a> = Vec<(u64, Value<'a>)>;
-
 pub(super) async fn check_login(cluster: &Cluster, address: &Address) -> Result<()> {
     let name = (CLIENT_VERSION, Value::Bytes(b"ackproof-gateway"));
     let request = encode(CONNECT, &[name, (PROTOCOL_VERSION, Value::Number(19))]);
@@ -44,7 +42,7 @@ pub(super) async fn connect(
     route: &Route,
     request: &[u8],
 ) -> Result<(Stream, Bytes)> {
-    let Some((CONNECT, mut fields)) = decode(request) else {
+    let Some((CONNECT, mut fields, _)) = parse_unframed(request) else {
         return Err(Error::other("a client's first Pulsar command was not CONNECT"));
     };
     remove(&mut fields, &[AUTH_METHOD, AUTH_DATA, AUTH_METHOD_NAME, PROXY_TO_BROKER]);
@@ -58,9 +56,9 @@ pub(super) async fn connect(
     let address = &route.address;
     let mut stream = transport::connect(cluster.tls.as_ref(), address).await?;
     let response = transport::exchange(&mut stream, &encode(CONNECT, &fields)).await?;
-    let reason = match decode(&response) {
-        Some((CONNECTED, _)) => return Ok((stream, response.clone())),
-        Some((ERROR, fields)) => text(&fields, ERROR_MESSAGE).unwrap_or_default(),
+    let reason = match parse_unframed(&response) {
+        Some((CONNECTED, ..)) => return Ok((stream, response.clone())),
+        Some((ERROR, fields, _)) => text(&fields, ERROR_MESSAGE).unwrap_or_default(),
         _ => String::from("unexpected response to CONNECT"),
     };
     Err(Error::other(format!(
@@ -75,8 +73,8 @@ pub(super) fn rewrite(
     tls: bool,
     local_port: &impl Fn(Route) -> Result<u16>,
 ) -> Result<Bytes> {
-    match decode(&frame) {
-        Some((LOOKUP_RESPONSE, mut fields)) => {
+    match parse_unframed(&frame) {
+        Some((LOOKUP_RESPONSE, mut fields, _)) => {
             let Some(next) = next_route(&fields, route, tls)? else { return Ok(frame.clone()) };
             let url = format!("pulsar://127.0.0.1:{}", local_port(next)?);
             remove(&mut fields, &[URL, TLS_URL, THROUGH_PROXY]);
@@ -84,7 +82,7 @@ pub(super) fn rewrite(
             Ok(encode(LOOKUP_RESPONSE, &fields))
         }
         // Without these hints the client looks the topic up again.
-        Some((kind @ (CLOSE_PRODUCER | CLOSE_CONSUMER | TOPIC_MIGRATED), mut fields)) => {
+        Some((kind @ (CLOSE_PRODUCER | CLOSE_CONSUMER | TOPIC_MIGRATED), mut fields, _)) => {
             remove(&mut fields, &NEXT_URLS);
             Ok(encode(kind, &fields))
         }
@@ -112,21 +110,8 @@ fn text(fields: &[(u64, Value<'_>)], number: u64) -> Option<String> {
     Some(String::from_utf8_lossy(bytes).into_owned())
 }
 
-fn remove(fields: &mut Fields<'_>, numbers: &[u64]) {
+fn remove(fields: &mut Vec<(u64, Value<'_>)>, numbers: &[u64]) {
     fields.retain(|(number, _)| !numbers.contains(number));
-}
-
-/// The type and the fields of a frame's `BaseCommand`.
-pub(super) fn decode_base(frame: &[u8]) -> Option<(u64, Fields<'_>)> {
-    let (length, rest) = frame.split_first_chunk::<4>()?;
-    let base = protobuf::decode_fields(rest.get(..u32::from_be_bytes(*length) as usize)?)?;
-    Some((protobuf::varint_field(&base, 1)?, base))
-}
-
-pub(super) fn decode(frame: &[u8]) -> Option<(u64, Fields<'_>)> {
-    let (kind, base) = decode_base(frame)?;
-    let command = protobuf::bytes_fields(&base, kind).last()?;
-    Some((kind, protobuf::decode_fields(command)?))
 }
 
 pub(super) fn encode(kind: u64, fields: &[(u64, Value<'_>)]) -> Bytes {

@@ -2,9 +2,9 @@
 //! have any name.
 
 use super::Access;
-use crate::servers::brokers::external::pulsar::{decode, decode_base};
 use crate::wire::primitives::lossy_string;
 use crate::wire::protobuf::bytes_fields;
+use crate::wire::pulsar::{parse_base_command, parse_unframed};
 
 /// The command types that name a topic, each with the number of that field.
 const TOPIC_FIELDS: [(u64, u64); 6] = [
@@ -36,7 +36,7 @@ const HARMLESS: [u64; 16] = [
 ];
 
 pub(super) fn accesses(frame: &[u8]) -> Vec<Access> {
-    let Some((kind, _)) = decode_base(frame) else {
+    let Some((kind, ..)) = parse_base_command(frame) else {
         return vec![Access::Unknown(String::from("a malformed command"))];
     };
     if HARMLESS.contains(&kind) {
@@ -46,7 +46,7 @@ pub(super) fn accesses(frame: &[u8]) -> Vec<Access> {
 }
 
 fn topics_of(frame: &[u8]) -> Option<Vec<Access>> {
-    let (kind, fields) = decode(frame)?;
+    let (kind, fields, _) = parse_unframed(frame)?;
     let (_, number) = TOPIC_FIELDS.into_iter().find(|(command, _)| *command == kind)?;
     let topics: Vec<Access> = bytes_fields(&fields, number).map(topic_at).collect();
     (!topics.is_empty()).then_some(topics)
