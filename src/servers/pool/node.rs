@@ -88,14 +88,6 @@ impl ObserverClient {
         };
         broker.map(Self::Broker).map_err(|error| EnvError::new("observer", error))
     }
-
-    /// A real request is the only proof of readiness. An open port or a log line is not.
-    async fn probe_ready(&self) -> Result<(), ProbeError> {
-        match self {
-            Self::Broker(broker) => Ok(broker.probe_ready().await?),
-            Self::Database(database) => Ok(database.probe_ready().await?),
-        }
-    }
 }
 
 impl Node {
@@ -352,10 +344,12 @@ impl Node {
         Err(EnvError::new(context, format!("{reason}; last log lines: {tail}")))
     }
 
+    /// A real request is the only proof of readiness. An open port or a log line is not.
     async fn probe_ready(&self) -> Result<(), ProbeError> {
-        match self.pulsar_cluster() {
-            Some((cluster, node)) => Ok(cluster.probe_ready(node).await?),
-            None => self.port.probe_ready().await,
+        match (self.pulsar_cluster(), &self.port) {
+            (Some((cluster, node)), _) => Ok(cluster.probe_ready(node).await?),
+            (None, ObserverClient::Broker(broker)) => Ok(broker.probe_ready().await?),
+            (None, ObserverClient::Database(database)) => Ok(database.probe_ready().await?),
         }
     }
 

@@ -90,8 +90,18 @@ pub(super) async fn forward_connection(
     let (outcome, late_request) = {
         let (from_worker, to_worker) = split(&mut worker);
         let (from_server, to_server) = split(&mut server);
-        let connection =
-            Connection::new(control.as_ref(), parser, capture.as_ref(), to_server, to_worker);
+        let connection = Connection {
+            control: control.as_ref(),
+            capture: capture.as_ref(),
+            to_server: AsyncMutex::new(to_server),
+            to_worker: AsyncMutex::new(to_worker),
+            parser,
+            hold_lock: AsyncMutex::default(),
+            was_throttled: AtomicBool::new(false),
+            pending_receipts: AsyncMutex::default(),
+            closed_producers: Mutex::default(),
+            late_request: Mutex::default(),
+        };
         let forwarding = async {
             tokio::try_join!(
                 connection.forward(Direction::ToServer, from_worker, login),
@@ -150,27 +160,6 @@ fn write_without_waiting(writer: &mut WriteHalf<'_>, bytes: &[u8]) -> usize {
 }
 
 impl<'a> Connection<'a> {
-    fn new(
-        control: Option<&'a ConnectionControl>,
-        parser: Option<SharedParser>,
-        capture: Option<&'a TrafficCapture>,
-        to_server: WriteHalf<'a>,
-        to_worker: WriteHalf<'a>,
-    ) -> Self {
-        Self {
-            control,
-            capture,
-            to_server: AsyncMutex::new(to_server),
-            to_worker: AsyncMutex::new(to_worker),
-            parser,
-            hold_lock: AsyncMutex::default(),
-            was_throttled: AtomicBool::new(false),
-            pending_receipts: AsyncMutex::default(),
-            closed_producers: Mutex::default(),
-            late_request: Mutex::default(),
-        }
-    }
-
     fn writer(&self, direction: Direction) -> &AsyncMutex<WriteHalf<'a>> {
         match direction {
             Direction::ToServer => &self.to_server,
