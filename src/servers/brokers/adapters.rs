@@ -31,17 +31,17 @@ pub fn connect(
     match kind {
         BrokerKind::Kafka => {
             let observer = kafka::KafkaObserver::new(&address, addresses.cluster_size());
-            Ok(with_timeouts(observer))
+            Ok(with_timeouts(kind, observer))
         }
         BrokerKind::Pulsar => {
             let observer = pulsar::PulsarObserver::new(&format!("http://{address}"))?;
-            Ok(with_timeouts(observer.with_service_port(addresses.behind_link)))
+            Ok(with_timeouts(kind, observer.with_service_port(addresses.behind_link)))
         }
     }
 }
 
-pub(super) fn with_timeouts(broker: impl Broker + 'static) -> Arc<dyn Broker> {
-    Arc::new(TimeoutBroker::new(broker, CALL_TIMEOUT))
+pub(super) fn with_timeouts(kind: BrokerKind, inner: impl Broker + 'static) -> Arc<dyn Broker> {
+    Arc::new(TimeoutBroker { kind, inner, timeout: CALL_TIMEOUT })
 }
 
 /// A server setting that is reserved, or that cannot be passed to the container unchanged.

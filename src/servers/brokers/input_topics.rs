@@ -11,7 +11,7 @@ use crate::checks::spec::admin::AdminAction;
 use crate::checks::spec::withhold::WithheldResource;
 use crate::evidence::cursor::{Cursor, SharePartitionState};
 use crate::evidence::event::{LogEntry, TopicCounts};
-use crate::names::{BrokerKind, LogCoordinates, Position, TopicRole};
+use crate::names::{LogCoordinates, Position, TopicRole};
 use crate::suite::definition::model::Topology;
 
 /// A cursor names no topic, so the Kafka partitions of the second topic are numbered from here, and
@@ -182,10 +182,6 @@ impl Broker for InputTopics {
 
     // The other calls concern only the first topic. `servers::effects::topics` creates and removes
     // the rest.
-
-    fn kind(&self) -> BrokerKind {
-        self.broker.kind()
-    }
 
     fn names(&self, prefix: &str, topology: &Topology, retrying: Option<&str>) -> UnitNames {
         self.broker.names(prefix, topology, retrying)

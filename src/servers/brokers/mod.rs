@@ -111,8 +111,6 @@ pub(crate) type LogSink<'a> = dyn FnMut(Vec<LogEntry>) + Send + 'a;
 /// without progress).
 #[async_trait]
 pub trait Broker: Send + Sync {
-    fn kind(&self) -> BrokerKind;
-
     /// Chooses a unit's names. `prefix` is unique in the run and valid in any name.
     /// `retrying` is the destination whose consumers use their client's retry topic, if any.
     fn names(&self, prefix: &str, topology: &Topology, retrying: Option<&str>) -> UnitNames;

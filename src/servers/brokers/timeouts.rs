@@ -24,15 +24,12 @@ const SLOW_CALL_FACTOR: u32 = 6;
 const COMMITTED_READ_FACTOR: u32 = 15;
 
 pub(super) struct TimeoutBroker<B> {
-    inner: B,
-    timeout: Duration,
+    pub(super) kind: BrokerKind,
+    pub(super) inner: B,
+    pub(super) timeout: Duration,
 }
 
 impl<B: Broker> TimeoutBroker<B> {
-    pub(crate) fn new(inner: B, timeout: Duration) -> Self {
-        Self { inner, timeout }
-    }
-
     async fn timed<T>(
         &self,
         operation: &str,
@@ -72,16 +69,12 @@ impl<B: Broker> TimeoutBroker<B> {
     }
 
     fn error(&self, operation: &str, detail: String) -> BrokerError {
-        BrokerError { broker: self.inner.kind(), what: operation.to_owned(), detail }
+        BrokerError { broker: self.kind, what: operation.to_owned(), detail }
     }
 }
 
 #[async_trait]
 impl<B: Broker> Broker for TimeoutBroker<B> {
-    fn kind(&self) -> BrokerKind {
-        self.inner.kind()
-    }
-
     fn names(&self, prefix: &str, topology: &Topology, retrying: Option<&str>) -> UnitNames {
         self.inner.names(prefix, topology, retrying)
     }
@@ -214,6 +207,10 @@ mod tests {
     use crate::servers::brokers::pulsar::PulsarObserver;
     use crate::servers::brokers::pulsar::admin_tests::{Mock, targets};
 
+    fn with_timeout(inner: PulsarObserver, timeout: Duration) -> TimeoutBroker<PulsarObserver> {
+        TimeoutBroker { kind: BrokerKind::Pulsar, inner, timeout }
+    }
+
     /// The kernel accepts the connection, but no process reads from it.
     #[tokio::test]
     async fn a_call_to_a_frozen_server_times_out() {
@@ -221,7 +218,7 @@ mod tests {
         let base = format!("http://{}", listener.local_addr().unwrap());
         let started = Instant::now();
         let limit = Duration::from_millis(200);
-        let broker = TimeoutBroker::new(PulsarObserver::new(&base).unwrap(), limit);
+        let broker = with_timeout(PulsarObserver::new(&base).unwrap(), limit);
         let error = broker.attest(None).await.unwrap_err();
         assert!(error.to_string().contains("timed out after 200 ms"), "{error}");
         assert!(started.elapsed() < Duration::from_secs(5));
@@ -232,7 +229,7 @@ mod tests {
         let frozen_server = TcpListener::bind("127.0.0.1:0").unwrap();
         let base = format!("http://{}", frozen_server.local_addr().unwrap());
         let observer = PulsarObserver::new(&base).unwrap();
-        let broker = TimeoutBroker::new(observer, Duration::from_millis(10));
+        let broker = with_timeout(observer, Duration::from_millis(10));
         let topology = r#"{"partitions": 1, "destinations": {}}"#;
         let topology: Topology = serde_json::from_str(topology).unwrap();
         let names = broker.names("unit", &topology, None);
@@ -246,7 +243,7 @@ mod tests {
     #[tokio::test]
     async fn only_a_read_without_progress_times_out() {
         let observer = PulsarObserver::new("http://127.0.0.1:0").unwrap();
-        let broker = TimeoutBroker::new(observer, Duration::from_millis(1));
+        let broker = with_timeout(observer, Duration::from_millis(1));
         let progress = Notify::new();
         let end = Instant::now() + Duration::from_millis(30);
         let long_read = async {
@@ -264,7 +261,7 @@ mod tests {
     #[tokio::test]
     async fn a_timely_response_is_returned_unchanged() {
         let mock = Mock::with_responses(&[("200 OK", "4.2.4")]);
-        let broker = TimeoutBroker::new(PulsarObserver::new(&mock.url()).unwrap(), CALL_TIMEOUT);
+        let broker = with_timeout(PulsarObserver::new(&mock.url()).unwrap(), CALL_TIMEOUT);
         assert_eq!(broker.attest(None).await.unwrap().version, "4.2.4");
         assert_eq!(targets(&mock), ["GET /admin/v2/brokers/version"]);
     }

@@ -128,13 +128,13 @@ impl ClusterSession {
             // The Kafka protocol has no request for the release.
             BrokerKind::Kafka => {
                 let observer = KafkaObserver::connect_external(self).await.map_err(name_prefix)?;
-                (with_timeouts(observer), None)
+                (with_timeouts(file.broker, observer), None)
             }
             BrokerKind::Pulsar => {
                 let observer = PulsarObserver::external(self)?;
                 observer.check_permissions(&self.prefix).await.map_err(name_prefix)?;
                 let reported = observer.reported_version().await.map_err(Error::other)?;
-                (with_timeouts(observer), reported)
+                (with_timeouts(file.broker, observer), reported)
             }
         };
         let version = file.version.clone();

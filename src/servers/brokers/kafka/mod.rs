@@ -180,10 +180,6 @@ impl KafkaObserver {
 
 #[async_trait]
 impl Broker for KafkaObserver {
-    fn kind(&self) -> BrokerKind {
-        BrokerKind::Kafka
-    }
-
     fn disconnect(&self) {
         self.clients.reset();
     }

@@ -37,7 +37,7 @@ use crate::checks::spec::withhold::WithheldResource;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{ReadKind, TopicCounts};
 use crate::host::wait::{self, PollOutcome};
-use crate::names::{BrokerKind, EvidenceSource, TopicRole};
+use crate::names::{EvidenceSource, TopicRole};
 use crate::suite::definition::model::{ResourcePresence, Topology};
 
 /// The message id that starts a subscription at the oldest retained message.
@@ -154,10 +154,6 @@ impl PulsarObserver {
 
 #[async_trait]
 impl Broker for PulsarObserver {
-    fn kind(&self) -> BrokerKind {
-        BrokerKind::Pulsar
-    }
-
     fn names(&self, prefix: &str, topology: &Topology, retrying: Option<&str>) -> UnitNames {
         let source = format!("{}/{prefix}/orders", self.tenant());
         // Clients name the dead letter and retry topics after the subscription.

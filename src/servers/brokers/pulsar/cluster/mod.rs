@@ -17,6 +17,7 @@ use self::directory::{Directory, Entry};
 use super::admin::broker_error;
 use super::{PulsarObserver, probe_namespace};
 use crate::host::containers::spec::ServerAddresses;
+use crate::names::BrokerKind;
 use crate::names::pulsar_node::{BOOKIES, NodeRole, PulsarNode};
 use crate::servers::brokers::adapters::with_timeouts;
 use crate::servers::brokers::{Attestation, Broker, BrokerError};
@@ -41,7 +42,7 @@ impl PulsarCluster {
             let node = PulsarNode::numbered(member.number);
             self.directory.insert(node, member.host_name(), addresses);
         }
-        self.new_observer().map(with_timeouts)
+        Ok(with_timeouts(BrokerKind::Pulsar, self.new_observer()?))
     }
 
     pub(crate) fn new_observer(&self) -> Result<PulsarObserver, BrokerError> {
