@@ -26,7 +26,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// Allows for the election of a controller, and for a replica that catches up.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(60);
-/// The `key_type` of a transaction coordinator in FindCoordinator.
+/// The values of `key_type` in FindCoordinator.
+const GROUP_KEY_TYPE: i8 = 0;
 const TRANSACTION_KEY_TYPE: i8 = 1;
 
 /// A topic and the index of a partition.
@@ -145,29 +146,24 @@ impl Leadership {
 
     /// The id of its broker.
     pub(crate) async fn group_coordinator(&self, group: &str) -> Result<i32, BrokerError> {
-        poll("find the group's coordinator", || async {
-            let request = FindCoordinatorRequest::default().with_key(group.to_owned().into());
-            let response = send(&self.bootstrap, request, 3).await?;
-            match response.error_code {
-                0 => Ok(response.node_id.0),
-                code => Err(Pending::ErrorCode(code)),
-            }
-        })
-        .await
+        poll("find the group's coordinator", || self.coordinator(GROUP_KEY_TYPE, group)).await
     }
 
     /// The first request for a transaction coordinator creates its topic.
     pub(crate) async fn wait_for_transaction_coordinator(&self) -> Result<(), BrokerError> {
-        poll("find the transaction coordinator", || async {
-            let request = FindCoordinatorRequest::default()
-                .with_key_type(TRANSACTION_KEY_TYPE)
-                .with_key(super::OBSERVER_GROUP.into());
-            match send(&self.bootstrap, request, 3).await?.error_code {
-                0 => Ok(()),
-                code => Err(Pending::ErrorCode(code)),
-            }
-        })
-        .await
+        let attempt = || self.coordinator(TRANSACTION_KEY_TYPE, super::OBSERVER_GROUP);
+        poll("find the transaction coordinator", attempt).await.map(drop)
+    }
+
+    async fn coordinator(&self, key_type: i8, key: &str) -> Result<i32, Pending> {
+        let request = FindCoordinatorRequest::default()
+            .with_key_type(key_type)
+            .with_key(key.to_owned().into());
+        let response = send(&self.bootstrap, request, 3).await?;
+        match response.error_code {
+            0 => Ok(response.node_id.0),
+            code => Err(Pending::ErrorCode(code)),
+        }
     }
 
     /// Waits until each partition has the leader that `choose` gives it. `None` waits for the
