@@ -24,8 +24,17 @@ scenarios:
         options: {kafka: {auto.offset.reset: latest}}
     phases:
       - {name: history, start: [before], until: {exited: before}}
-      - {name: join, start: [consumer], until: {assigned: consumer}}
+      - {name: join, start: [consumer], until: faults_done}
       - {name: flow, start: [after], until: drained}
+    faults:
+      # Only marks the first fetch. A client looks up the latest offset after it reports its
+      # assignment, and would also skip the events that are published in between.
+      - frame:
+          id: first-fetch
+          worker: consumer
+          frame: {kafka: FetchRequest}
+          which: {nth: 1}
+          action: {delay: 1 ms}
     checks:
       - lost: {of: marked}
     limits: {deadline_s: 60, deliveries: 60}
