@@ -17,7 +17,8 @@ scenarios:
     topology: &with-letters
       <<: *one-destination
       dead_letter: {topic: created, subscription: created}
-    workload: {events: 6, keys: 3, payload_bytes: 128, poison: [1, 3, 5]}
+    # One key, so that every client publishes the event of the crash last.
+    workload: {events: 6, keys: 1, payload_bytes: 128, poison: [1, 3, 5]}
     workers:
       producer: {role: producer}
       consumer:

@@ -22,9 +22,11 @@ scenarios:
     # `marked` selects the last unlike.
     workload: {events: 18, keys: 9, payload_bytes: 128, amounts: [1, -1], marked: [18]}
     workers:
+      # Published separately, because some clients reorder publishes.
+      first: {role: producer, publishes: {events: [1]}}
       most:
         role: producer
-        publishes: unmarked
+        publishes: {events: [2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17]}
         # One record per request. Without keys, a client would send a whole batch to one partition.
         client_options:
           rdkafka: {batch.num.messages: 1}
@@ -35,8 +37,8 @@ scenarios:
       consumer: {role: consumer, pattern: inbox, destination: counts, count: 2}
     phases:
       - {name: group, start: [consumer], until: {assigned: consumer}}
+      - {name: held, start: [first], until: {triggered: slow-like}}
       - {name: most, start: [most], until: {exited: most}}
-      - {name: held, until: {triggered: slow-like}}
       - {name: last, start: [last], until: {exited: last}}
       - {name: rest, until: drained}
     faults:
@@ -56,7 +58,8 @@ scenarios:
         defect: wrong_setting
         change:
           workers:
-            most: {options: {kafka: {publish_partition: 0}, pulsar: {publish_partition: 0}}}
+            first: &partition-0 {options: {kafka: {publish_partition: 0}, pulsar: {publish_partition: 0}}}
+            most: *partition-0
             last: {options: {kafka: {publish_partition: 1}, pulsar: {publish_partition: 1}}}
           # The other consumer processes that unlike first.
           faults: {slow-like: {until: another_at_work}}

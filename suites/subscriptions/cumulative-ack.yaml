@@ -18,7 +18,8 @@ scenarios:
       destinations:
         billing: {subscription: exclusive}
         search: {subscription: failover}
-    workload: &workload {events: 8, keys: 4, payload_bytes: 128, marked: [1, 2, 3, 4, 5]}
+    # One key, because some clients reorder publishes across keys.
+    workload: &workload {events: 8, keys: 1, payload_bytes: 128, marked: [1, 2, 3, 4, 5]}
     workers: &workers
       producer: {role: producer}
       billing: &forgetful
