@@ -41,11 +41,12 @@ scenarios:
       - {name: fail, start: [last], until: dead_lettered, stop: [consumer]}
       - {name: pilot, start: [still-broken, redriver], until: drained, stop: [redriver]}
     faults:
-      # Gives the redriver two seconds to evaluate its canary batch and possibly send the rest.
+      # Gives the redriver six seconds to evaluate its canary batch and possibly send the rest. The
+      # phase cannot wait for its exit instead, because it keeps running in the negative controls.
       - stall:
           id: time-for-more
           when: {worker: still-broken, point: before_ack, event: {arrival: 10}}
-          until: {after_ms: 2000}
+          until: {after_ms: 6000}
     checks:
       - gives_up: {worker: redriver, of: marked}
       - deliveries: {of: marked, count: {exactly: 1}}
@@ -61,6 +62,8 @@ scenarios:
             still-broken: {handler: []}
             # Keeps the canary batch from timing out on a busy machine.
             redriver: {options: {pulsar: {pilot_deadline_ms: 60000}, kafka: {pilot_deadline_ms: 60000}}}
+          # Makes the phase last until the last two events have arrived.
+          faults: {time-for-more: {event: {arrival: 12}, until: {after_ms: 1}}}
         caught_by: deliveries
         strikes: marked
       - id: no-pilot
