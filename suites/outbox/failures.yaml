@@ -52,21 +52,23 @@ scenarios:
   - id: broker-away
     title: Outbox rows are published after a broker outage
     about: >
-      After its first row, the relay loses the broker for four seconds. The next row fails and is
+      After its first row, the relay loses the broker for eight seconds. The next row fails and is
       retried until the broker is reachable.
     clauses: [OUT-4]
     level: core
     brokers: [kafka]
     topology: *one-destination
-    workload: {events: 6, keys: 6, payload_bytes: 128, poison: [2]}
+    # One aggregate, so that the second row cannot overtake a first one that is slow to publish.
+    workload: {events: 6, keys: 1, payload_bytes: 128, poison: [2]}
     workers:
       application: {role: application, pattern: outbox}
       relay:
         role: relay
         pattern: status-column
         options:
-          # The first publish must connect, which takes over half a second on a busy machine.
-          kafka: {outbox_batch: 1, attempt_backoff_ms: 1000, message.timeout.ms: 2000, reconnect.backoff.max.ms: 100}
+          # The client reports a timeout up to a second late, still five seconds before the outage
+          # ends. With this backoff, the outage takes only two of a row's four attempts.
+          kafka: {outbox_batch: 1, attempt_backoff_ms: 3000, message.timeout.ms: 2000, reconnect.backoff.max.ms: 100}
       consumer: *inbox-consumer
     phases:
       - {name: order, start: [application], until: {exited: application}}
@@ -77,7 +79,7 @@ scenarios:
           link: broker
           how: refused
           begins: {at: {worker: relay, point: outbox_published, event: {ordinal: 1}}}
-          lasts: 4 s
+          lasts: 8 s
     checks:
       - outbox_status: {of: poison, passes: [pending, failed, published]}
       - announced: {of: all}
