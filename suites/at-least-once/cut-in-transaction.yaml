@@ -41,7 +41,8 @@ scenarios:
           link: broker
           how: refused
           begins: {at: {worker: consumer, point: in_transaction, event: {ordinal: 1}}}
-          lasts: 4 s
+          # Leaves a slow broker five seconds to expire the session.
+          lasts: 8 s
     checks:
       # The negative control proves the redelivery: without an inbox, the event has two effects.
       - effects: {of: all, count: {exactly: 1}}

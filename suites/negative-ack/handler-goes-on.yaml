@@ -21,7 +21,7 @@ scenarios:
         handler: [{of: {events: [5]}, does: nack_first, times: 1}]
         # The next event fills the receiver queue, so the nacked event must go to the other
         # consumer. It arrives after the runner has inspected the paused handler.
-        options: {pulsar: {receiver_queue: 1, nack_delay_ms: 1000}}
+        options: {pulsar: {receiver_queue: 1, nack_delay_ms: 5000}}
       other: *inbox-consumer
     phases:
       - {name: publish, start: [producer], until: {exited: producer}}

@@ -32,7 +32,7 @@ scenarios:
           worker: producer
           frame: {kafka: ProduceResponse}
           which: {event: 1}
-          action: {delay: 2 s}
+          action: {delay: 5 s}
     checks:
       - confirmed: {of: unmarked, count: {exactly: 1}}
       - confirmed: {of: marked, count: {exactly: 0}}

@@ -21,16 +21,17 @@ scenarios:
       producer:
         role: producer
         publishes: marked
+        # The client must also connect and send within these timeouts, even on a busy machine.
         options:
-          pulsar: {operation_timeout_ms: 2000}
+          pulsar: {operation_timeout_ms: 6000}
           # With idempotence, some clients retry forever.
           kafka: {enable.idempotence: false}
         client_options:
-          rdkafka: {message.timeout.ms: 2000}
-          confluent-kafka: {message.timeout.ms: 2000}
-          kafka-clients: {retries: 0, request.timeout.ms: 2000, delivery.timeout.ms: 3000}
-          franz-go: {retries: 0, request.timeout.ms: 2000, delivery.timeout.ms: 2000}
-          kafkajs: {retries: 0, request.timeout.ms: 2000}
+          rdkafka: {message.timeout.ms: 6000}
+          confluent-kafka: {message.timeout.ms: 6000}
+          kafka-clients: {retries: 0, request.timeout.ms: 6000, delivery.timeout.ms: 7000}
+          franz-go: {retries: 0, request.timeout.ms: 6000, delivery.timeout.ms: 6000}
+          kafkajs: {retries: 0, request.timeout.ms: 6000}
       sender: {role: producer, publishes: again}
       consumer: *inbox-consumer
     phases:

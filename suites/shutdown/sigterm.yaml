@@ -25,8 +25,8 @@ scenarios:
         pattern: inbox
         destination: billing
         options:
-          pulsar: {ack_timeout_ms: 10000}
-          kafka: {max.poll.interval.ms: 10000, session.timeout.ms: 10000}
+          pulsar: {ack_timeout_ms: 20000}
+          kafka: {max.poll.interval.ms: 20000, session.timeout.ms: 20000}
       successor: *consumer
     phases:
       - {name: publish, start: [producer], until: {exited: producer}}
@@ -37,8 +37,8 @@ scenarios:
       - stall:
           id: in-hand
           when: {worker: consumer, point: in_transaction, event: {ordinal: 6}}
-          # Allows two seconds for the signal to arrive, even on a busy machine.
-          until: {percent_of_ack_timeout: 20}
+          # Allows six seconds for the signal to arrive, even on a busy machine.
+          until: {percent_of_ack_timeout: 30}
     checks:
       - deliveries: {of: all, count: {exactly: 1}}
       - effects: {of: marked, count: {exactly: 0}, after: stop}

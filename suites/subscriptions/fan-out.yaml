@@ -26,7 +26,8 @@ scenarios:
         destination: billing
         count: 2
         options:
-          kafka: {session.timeout.ms: 1500, heartbeat.interval.ms: 300}
+          # Long enough that a slow consumer keeps its partition until it is killed.
+          kafka: {session.timeout.ms: 6000, heartbeat.interval.ms: 300}
         # This client sends no heartbeats while a handler runs, so a busy machine could get it
         # evicted.
         client_options: {kafkajs: {session.timeout.ms: 10000}}

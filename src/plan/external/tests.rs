@@ -53,7 +53,7 @@ fn timers_keep_their_ratios() {
     let disconnected = subject(&plan, "at-least-once/cut-in-transaction");
     let FaultSpec::Cut(cut) = &disconnected.faults[0] else { panic!("not a network fault") };
     assert_eq!(option(disconnected, "session.timeout.ms"), "6000");
-    assert_eq!(cut.lasts, DurationSpec::Ms(8000));
+    assert_eq!(cut.lasts, DurationSpec::Ms(16_000));
     assert_eq!(disconnected.scope.faults, disconnected.faults);
 
     let unchanged = subject(&plan, "dead-letter/missing-topic");
