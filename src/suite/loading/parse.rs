@@ -29,7 +29,7 @@ const MAX_ALIASES: usize = 10_000;
 const BARE_KEYWORD: &str = "unit variant";
 
 /// The limits are needed because a few lines of aliases can expand to billions of nodes.
-fn options() -> Options {
+pub(super) fn options() -> Options {
     serde_saphyr::options! {
         budget: serde_saphyr::budget! {
             max_documents: 1,
@@ -53,7 +53,7 @@ fn options() -> Options {
     }
 }
 
-/// Every file is parsed here, so that the parser is compiled for one type only.
+/// Every typed file is parsed here, so that the parser is not compiled again for each of its types.
 pub(in crate::suite) fn from_yaml<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
     serde_saphyr::from_str_with_options(text, options()).map(|Erased(value)| value)
 }

@@ -124,7 +124,9 @@ impl SourceFile {
         relative: String,
         text: String,
     ) -> Result<Self, Problem> {
-        let tree = parse::from_yaml::<Node>(mapped.text())
+        // Each node has a dozen numbers for its positions, which `from_yaml` would pass through
+        // virtual calls one by one. That is worth a second copy of the parser.
+        let tree: Node = serde_saphyr::from_str_with_options(mapped.text(), parse::options())
             .map_err(|error| parse::to_problem(&mapped, &error))?;
         Ok(Self {
             display,
