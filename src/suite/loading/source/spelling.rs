@@ -89,6 +89,8 @@ fn variants(schema: &Value) -> impl Iterator<Item = &Value> {
 }
 
 fn find_property<'a>(schema: &'a Value, key: &str) -> Option<(&'a String, &'a Value)> {
-    let maps = variants(schema).filter_map(|variant| variant["properties"].as_object());
-    maps.flatten().find(|(name, _)| is_same_keyword(name, key))
+    let maps = || variants(schema).filter_map(|variant| variant["properties"].as_object());
+    // Nearly every key has its canonical spelling, which needs no search.
+    let exact = maps().find_map(|properties| properties.get_key_value(key));
+    exact.or_else(|| maps().flatten().find(|(name, _)| is_same_keyword(name, key)))
 }
