@@ -183,7 +183,7 @@ mod tests {
         let spec: OutageSpec = serde_json::from_value(spec).expect("a fault");
         let unit = FakeUnit::new(&[], &[]);
         let process = paused(Failpoint::Received, "e-0001").process;
-        spec.after_frame(&process, &[], &unit).await.expect("a receipt");
+        spec.after_frame(&process, &unit).await.expect("a receipt");
         unit.calls().into_iter().filter(|call| !call.starts_with("wait")).collect()
     }
 
