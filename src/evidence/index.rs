@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use super::History;
+use super::event::decision::{Decision, Finish};
 use super::event::{Event, Record, SettleStep};
 
 #[derive(Debug, Default)]
@@ -96,6 +97,11 @@ impl History {
     /// When the runner stopped waiting for the subject. Later records belong to the clean-up.
     pub(crate) fn end_of_work_us(&self) -> Option<u64> {
         self.global_records().find(|record| ends_work(record)).map(|record| record.at_us)
+    }
+
+    /// Whether the unit has skipped its wait for late effects, because the run had failed.
+    pub(crate) fn ends_at_repeated_row(&self) -> bool {
+        self.decisions().any(|decision| *decision == Decision::Finished(Finish::RepeatedRow))
     }
 
     /// The global records before the clean-up.

@@ -32,6 +32,7 @@ use self::head_start::HeadStarts;
 use self::server_turns::ServerTurns;
 pub(crate) use self::stages::{StagePlanner, StageStatus};
 use super::script::pool::WorkerPool;
+use super::unit::early_findings::Goal;
 use super::unit::references::References;
 use crate::checks::spec::FaultSpec;
 use crate::host::containers::compose::pool::SandboxPool;
@@ -61,7 +62,12 @@ pub enum NextAction {
 pub(crate) type UnitEndedHook = Box<dyn Fn(&str) -> NextAction + Send + Sync>;
 
 /// Predicts further units, given the ids of those of the first stage that have not ended.
-pub(crate) type Forecaster<'a> = &'a (dyn Fn(&BTreeSet<String>) -> Vec<Unit> + Sync);
+pub(crate) type Forecaster<'a> = &'a (dyn Fn(&BTreeSet<String>) -> Option<Forecast> + Sync);
+
+pub(crate) struct Forecast {
+    pub units: Vec<Unit>,
+    pub goal: Goal,
+}
 
 /// What lets a run save time.
 #[derive(Default)]

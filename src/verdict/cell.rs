@@ -170,7 +170,18 @@ fn obstacle(
     units: &JudgedUnits<'_>,
     control_problem: Option<EvidenceProblem>,
 ) -> Option<EvidenceProblem> {
-    incomplete_sweep(cell, units).or(control_problem).or_else(|| questions::obstacle(cell, units))
+    let early_problem = incomplete_sweep(cell, units).or_else(|| unawaited_effects(cell, units));
+    early_problem.or(control_problem).or_else(|| questions::obstacle(cell, units))
+}
+
+/// A timer that the run did not wait for may do work that no scenario has compared.
+fn unawaited_effects(cell: &Cell, units: &JudgedUnits<'_>) -> Option<EvidenceProblem> {
+    let mut histories =
+        cell.deciding_ids().filter_map(|id| units.get(id.as_str())?.history.as_ref());
+    let reason = "a repeated row ended the run before the wait for late effects";
+    histories
+        .any(History::ends_at_repeated_row)
+        .then(|| EvidenceProblem::new(Cause::Cancelled, reason))
 }
 
 /// Only the boot of a server shows whether the engine can cut its power.

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::changes::RowChange;
 use super::diff::Difference;
 use super::disclosure::Originals;
 use super::incomparable::Incomparable;
@@ -43,10 +44,11 @@ struct Survey<'a> {
     has_footprints: bool,
     queue_tables: BTreeSet<&'a str>,
     lacks_writes: bool,
-    /// These three are about the judged tables.
+    /// These four are about the judged tables.
     differs: bool,
     may_differ: bool,
-    duplicated_events: BTreeSet<String>,
+    has_surplus_row: bool,
+    repeated_events: BTreeSet<String>,
     has_unfinished_row: bool,
     work: MissingWork,
 }
@@ -71,9 +73,14 @@ impl Survey<'_> {
             }
             Ok(differences) => {
                 self.differs = true;
-                if !may_hold_jobs {
-                    let events = differences.into_iter().flat_map(|one| one.events.duplicated);
-                    self.duplicated_events.extend(events);
+                for surplus in
+                    differences.into_iter().filter(|one| !may_hold_jobs && is_duplicate(one))
+                {
+                    self.has_surplus_row = true;
+                    let is_copy = matches!(surplus.change, RowChange::Count { expected: 1.., .. });
+                    if is_copy && table.kind == TableKind::Database {
+                        self.repeated_events.extend(surplus.events.duplicated);
+                    }
                 }
             }
         }
@@ -194,8 +201,8 @@ impl Survey<'_> {
         if !self.differs {
             return if self.may_differ { Review::Different } else { Review::Expected };
         }
-        if self.has_footprints && !self.duplicated_events.is_empty() {
-            return Review::Duplicated(self.duplicated_events);
+        if self.has_footprints && self.has_surplus_row {
+            return Review::Duplicated { repeated: self.repeated_events };
         }
         let may_lack_work = self.lacks_writes || self.has_unfinished_row;
         if !may_lack_work {
@@ -250,6 +257,13 @@ pub(super) fn lease_note(history: &History, names: SettingNames) -> Option<Strin
     match history.decisions().last() {
         Some(Decision::Finished(Finish::DueTimePassed { column })) => {
             return Some(format!("the service stayed idle after the time in {column}"));
+        }
+        Some(Decision::Finished(Finish::RepeatedRow)) => {
+            return Some(format!(
+                "the run ended at the repeated row; if a timer merges such rows, set {} above its \
+                 period",
+                names.settle
+            ));
         }
         Some(Decision::Finished(Finish::LeaseExpired { lease_s })) => {
             return Some(format!(
@@ -320,7 +334,8 @@ impl StateSpec {
             lacks_writes: self.lacks_writes(snapshot.tables, &references),
             differs: lacks_table && has_footprints,
             may_differ: lacks_table,
-            duplicated_events: BTreeSet::new(),
+            has_surplus_row: false,
+            repeated_events: BTreeSet::new(),
             has_unfinished_row: false,
             work: MissingWork { is_database_final: sees_every_row, ..Default::default() },
         };
@@ -403,8 +418,8 @@ mod tests {
     fn a_duplicate_names_its_event_and_is_not_awaited() {
         let twice = || jobs(&format!("{DONE},{DONE}"), 3);
         let found = review(twice(), &reference(1));
-        let Review::Duplicated(events) = found else { panic!("{found:?}") };
-        assert_eq!(Vec::from_iter(events), ["e-1"]);
+        let Review::Duplicated { repeated } = found else { panic!("{found:?}") };
+        assert_eq!(Vec::from_iter(repeated), ["e-1"]);
         // A table whose rows are rewritten may be a queue, in which a second row is no effect yet.
         let found = review(twice(), &reference(2));
         assert!(matches!(found, Review::Different), "{found:?}");

@@ -196,6 +196,10 @@ impl FinishedStages {
         let failed = self.failed_cells();
         for cell in self.plan.cells.iter().filter(|cell| failed.contains(&cell.id)) {
             let Some(burst) = cell.burst_id().and_then(|id| self.unit(&id)) else { continue };
+            // A redelivery explains that row, so it is no race.
+            if self.global_history(burst).is_some_and(|history| history.ends_at_repeated_row()) {
+                continue;
+            }
             let ids = (2..=BURSTS_AFTER_FAILURE)
                 .map(|number| Suffix::Burst(number).after(&cell.baseline));
             let is_planned = plan.units.iter().any(|unit| ids.clone().any(|id| id == unit.id));

@@ -14,7 +14,7 @@ use super::long_run::LongRun;
 use super::matrix::names::{self, POISON_PREFIX, RECOVERY_PREFIX, REDRIVE_PREFIX, START_UP_PREFIX};
 use super::new_version::{NewVersionRuns, Next};
 use super::scenarios::{MALFORMED, MISSING_DLQ, PLAIN_REDRIVE};
-use super::selection::{Choice, Entry, full_names};
+use super::selection::{Choice, Entry, full_names, selected_ids};
 use super::{ServiceTest, follow_ups, rehearsal_load};
 use crate::checks::FindingResult;
 use crate::checks::service::StateSpec;
@@ -460,8 +460,7 @@ fn plan_selected(test: &ServiceTest, entries: &[Entry]) -> Result<Plan, PlanErro
     let mut plan = test.save_and_plan(&super::saved_scenarios(entries))?.plan;
     let unwanted = entries.iter().filter(|entry| !test.selection.may_run(entry));
     plan.unlink_overlaps(&Vec::from_iter(unwanted.map(Entry::planned_id)));
-    let selected = entries.iter().filter(|entry| entry.choice == Choice::Selected);
-    let scenarios: BTreeSet<String> = selected.map(Entry::planned_id).collect();
+    let scenarios = selected_ids(entries);
     plan.cells.retain(|cell| scenarios.contains(&cell.scenario));
     if plan.cells.is_empty() {
         if entries.iter().any(|entry| entry.choice == Choice::Skipped) {

@@ -4,15 +4,18 @@
 use std::collections::BTreeSet;
 
 use super::behaviour::Behaviour;
-use super::selection::{Choice, Entry};
+use super::selection::{Entry, Selection, selected_ids};
 use super::{ServiceTest, saved_scenarios};
 use crate::checks::spec::FaultSpec;
 use crate::commands::runner::guide;
+use crate::commands::runner::options::OnFailure;
 use crate::evidence::History;
 use crate::evidence::store::find_history;
 use crate::names::identity::{TRY_PROPERTY, Trial, UnitId};
 use crate::names::interaction::Operation;
 use crate::plan::{Plan, Unit};
+use crate::run::execute::Forecast;
+use crate::run::unit::early_findings::Goal;
 use crate::saved;
 
 impl ServiceTest {
@@ -37,12 +40,14 @@ impl ServiceTest {
     }
 
     /// The burst ends last, because it waits 20 s for a timer. Once only it is left, the serial
-    /// runs have shown the requests at which the other scenarios aim.
+    /// runs have shown the requests at which the other scenarios aim. Only those of `first_part`
+    /// get a head start.
     pub(super) fn forecast_during_burst(
         &self,
+        first_part: &Selection,
         first_stage: &Plan,
         unfinished: &BTreeSet<String>,
-    ) -> Option<Vec<Unit>> {
+    ) -> Option<Forecast> {
         let knows_scenarios = self.is_predictable() && self.selection.shard.is_none();
         let cell = first_stage.cells.first().filter(|_| knows_scenarios)?;
         let [first, second, burst] =
@@ -58,12 +63,17 @@ impl ServiceTest {
         let mut test = self.clone();
         test.service.aim(&histories);
         let behaviour = Behaviour::of(&test.service, &histories);
+        let goal = match self.workspace.options.on_failure {
+            OnFailure::StartNoMore => Goal::FirstFailure,
+            OnFailure::GoOn => Goal::Scenarios(selected_ids(&test.entries(&behaviour))),
+        };
+        test.selection = first_part.clone();
         let entries = test.entries(&behaviour);
         let plan = test.plan_unsaved(&test.workspace, &saved_scenarios(&entries)).ok()?.plan;
         let mut units = test.expected_subjects(&plan, &entries, &cell.baseline);
         let likely = test.likely_failures(&behaviour);
         guide::start_early(&likely, self.workspace.options.on_failure, &plan, &mut units);
-        Some(units)
+        Some(Forecast { units, goal })
     }
 
     /// A DLQ will change every unit, and a head start would only delay its discovery. Beside an old
@@ -77,8 +87,7 @@ impl ServiceTest {
         if self.selection.shard.is_some() {
             return Vec::new();
         }
-        let selected = entries.iter().filter(|entry| entry.choice == Choice::Selected);
-        let mut scenarios: BTreeSet<String> = selected.map(Entry::planned_id).collect();
+        let mut scenarios = selected_ids(entries);
         let named = self.selection.only.iter().filter(|name| !self.selection.skips(name));
         scenarios.extend(named.map(|name| Trial::New.scenario_id(name)));
         let cells = plan.cells.iter();

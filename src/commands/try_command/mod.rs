@@ -85,7 +85,7 @@ impl ServiceTest {
         let (fault_free, forecast) = self.first_stage(draft, &last_failed)?;
         let first_part = self.first_part(&last_failed);
         let forecaster = |unfinished: &BTreeSet<String>| {
-            first_part.forecast_during_burst(&fault_free.plan, unfinished).unwrap_or_default()
+            self.forecast_during_burst(&first_part.selection, &fault_free.plan, unfinished)
         };
         exploration.last_failed = last_failed;
         let exploration = Arc::new(Mutex::new(exploration));

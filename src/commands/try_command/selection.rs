@@ -101,6 +101,12 @@ impl Entry {
     }
 }
 
+/// The planned ids of the scenarios that run.
+pub(super) fn selected_ids(entries: &[Entry]) -> BTreeSet<String> {
+    let selected = entries.iter().filter(|entry| entry.choice == Choice::Selected);
+    selected.map(Entry::planned_id).collect()
+}
+
 pub(super) fn full_names(entries: &[Entry]) -> FullNames {
     let candidates = entries.iter().map(|entry| &entry.candidate);
     let shortened = candidates.filter(|one| one.released_id.as_ref() == Some(&one.scenario.id));

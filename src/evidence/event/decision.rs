@@ -21,6 +21,8 @@ pub enum Finish {
     ExpectedWrites,
     /// Each event of a serial run did the same as the first, which was watched for longer.
     AlikeFootprints,
+    /// A scenario has repeated a row, which decided the run. No late effect was awaited.
+    RepeatedRow,
     /// The service rested for the settle time.
     Settled,
     /// The service never rested, but that is how it idles.

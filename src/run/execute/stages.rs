@@ -14,6 +14,7 @@ use super::{SharedState, Shortcuts, head_start, planned_unit, pooled_leases};
 use crate::host::env::EnvError;
 use crate::host::wait;
 use crate::plan::Unit;
+use crate::run::unit::early_findings::Goal;
 use crate::run::unit::references::Status;
 
 /// The planner is asked this often while no unit ends, so that it can react to one that hangs.
@@ -45,10 +46,16 @@ pub(super) async fn run(
     spawn(shared, units, 0, &mut tasks).await;
     while !tasks.is_empty() {
         join_next(shared, &mut tasks, save).await;
-        if let Some(forecaster) = shortcuts.forecaster.filter(|_| !shared.is_ending()) {
-            head_start::offer(shared, &forecaster(&unfinished_ids(shared, units)));
+        if let Some(forecaster) = shortcuts.forecaster.filter(|_| !shared.is_ending())
+            && let Some(forecast) = forecaster(&unfinished_ids(shared, units))
+        {
+            shared.references.early_findings.set_goal(forecast.goal);
+            head_start::offer(shared, &forecast.units);
         }
     }
+
+    // A later burst has other settings, for which the findings need not hold.
+    shared.references.early_findings.set_goal(Goal::Unknown);
 
     let Some(mut planner) = planner else { return Ok(()) };
     while !shared.is_cancelled() {

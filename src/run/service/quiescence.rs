@@ -72,7 +72,7 @@ pub(crate) async fn wait_until_finished(context: &UnitContext) -> Result<(), Env
     tokio::select! {
         biased;
         () = references::wait_for_end(&context.unit, context.progress(), &context.deadline) => {}
-        _ = join(quiet.follow(context, spec), early_finding::show(context, spec)) => {}
+        _ = join(quiet.follow(context, spec), early_finding::look(context, spec)) => {}
     }
     let fault_free_runs = context.fault_free_runs();
     inherit_pauses(context.supervisor(), &fault_free_runs);

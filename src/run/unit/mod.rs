@@ -4,6 +4,7 @@ pub(crate) mod activity;
 mod conditions;
 pub(crate) mod confinement;
 pub(crate) mod context;
+pub(crate) mod early_findings;
 pub(crate) mod feed;
 mod frame_buffer;
 mod lifecycle;

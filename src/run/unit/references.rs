@@ -11,6 +11,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use super::early_findings::EarlyFindings;
 use super::progress::UnitProgress;
 use crate::checks::service::StateSpec;
 use crate::host::progress::ProgressSender;
@@ -39,6 +40,7 @@ pub(crate) struct References {
     statuses: watch::Sender<BTreeMap<String, Status>>,
     /// The run's display, until it has shown an early finding. A head start's own is held back.
     early_display: Arc<Mutex<Option<ProgressSender>>>,
+    pub(crate) early_findings: EarlyFindings,
 }
 
 /// A running unit's part in this.
@@ -56,14 +58,14 @@ pub(crate) fn ids_of(unit: &Unit) -> &[String] {
 impl References {
     pub(crate) fn new(display: ProgressSender) -> Self {
         let early_display = Arc::new(Mutex::new(Some(display)));
-        Self { statuses: watch::Sender::default(), early_display }
+        Self {
+            statuses: watch::Sender::default(),
+            early_display,
+            early_findings: EarlyFindings::default(),
+        }
     }
 
     /// A run shows only its first finding early, because the verdicts soon list them all.
-    pub(crate) fn has_shown_early_finding(&self) -> bool {
-        self.early_display.lock().is_none()
-    }
-
     pub(crate) fn show_early_finding(&self, text: String) {
         if let Some(display) = self.early_display.lock().take() {
             let _ = display.send(ProgressEvent::Note { text });

@@ -19,8 +19,11 @@ pub(crate) enum Review {
     Expected,
     /// Nothing suggests that more work would remove the difference.
     Different,
-    /// These events have surplus rows in a table that holds no jobs, whatever else is missing.
-    Duplicated(BTreeSet<String>),
+    /// Events have surplus rows in a table that holds no jobs, whatever else is missing.
+    Duplicated {
+        /// The events whose surplus rows are copies of an expected row in the database.
+        repeated: BTreeSet<String>,
+    },
     Unfinished(MissingWork),
 }
 

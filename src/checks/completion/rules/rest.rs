@@ -86,12 +86,16 @@ pub(crate) struct Rest {
     pub(crate) has_expected_state: bool,
     /// For a negative control, whose state no other run has.
     pub(crate) has_expected_writes: bool,
+    /// Whether a repeated row of this unit has decided the run.
+    pub(crate) has_repeated_row: bool,
 }
 
 impl Rest {
     /// The rest that other evidence makes sufficient.
     pub(crate) fn shortcut(&self, status: &Status) -> Option<(Duration, Finish)> {
-        if !self.may_be_brief {
+        if self.has_repeated_row {
+            Some((BRIEF_REST, Finish::RepeatedRow))
+        } else if !self.may_be_brief {
             None
         } else if self.has_expected_state {
             Some((BRIEF_REST, Finish::ExpectedState))
@@ -185,6 +189,15 @@ mod tests {
         assert_eq!(end(expected), Some((1, Finish::ExpectedState)));
         assert_eq!(end(Rest { may_be_brief: false, ..expected }), Some((6, Finish::Settled)));
         assert_eq!(end(unit()), Some((6, Finish::Settled)));
+    }
+
+    #[test]
+    fn a_repeated_row_that_decides_the_run_needs_only_a_brief_rest() {
+        let repeated = Rest { has_repeated_row: true, ..Rest::default() };
+        assert_eq!(
+            end_of(Simulation::with_delivery(), repeated, 0),
+            Some((1, Finish::RepeatedRow))
+        );
     }
 
     #[test]

@@ -1,29 +1,77 @@
-//! Shows the duplicate of a head start while the fault-free burst still waits for a timer.
-//!
-//! It is only a line of progress, because a timer can change the verdict. For example, it may merge
-//! a staging table that has the duplicate.
+//! Looks for a repeated row in a head start, while the fault-free burst still waits for a timer.
+
+use std::collections::BTreeSet;
 
 use super::state::Rows;
+use crate::checks::completion::limits::BRIEF_REST;
 use crate::checks::completion::rules::pending::Review;
 use crate::checks::format_ids;
-use crate::checks::service::StateSpec;
-use crate::names::identity::{TRY_PROPERTY, UnitId};
+use crate::checks::service::{StateSpec, footprints};
+use crate::evidence::History;
+use crate::names::identity::{TRY_PROPERTY, Trial, UnitId};
+use crate::plan::UnitRole;
 use crate::run::unit::context::UnitContext;
+use crate::run::unit::references::References;
 
-pub(super) async fn show(context: &UnitContext, spec: &StateSpec) {
-    let Some(references) = context.progress().reference_link.references.get() else { return };
-    let Some(scenario) = UnitId::parse(&context.unit.id).scenario_in(TRY_PROPERTY) else { return };
-    if !references.wait_for_serial_runs(&context.unit).await || references.has_shown_early_finding()
-    {
+fn references_of(context: &UnitContext) -> Option<&References> {
+    context.progress().reference_link.references.get()
+}
+
+/// `None` unless the unit is the subject of a scenario of `try`.
+fn scenario_of(context: &UnitContext) -> Option<&str> {
+    let scenario = UnitId::parse(&context.unit.id).scenario_in(TRY_PROPERTY);
+    scenario.filter(|_| context.unit.role == UnitRole::Subject)
+}
+
+pub(super) async fn look(context: &UnitContext, spec: &StateSpec) {
+    let (Some(references), Some(scenario)) = (references_of(context), scenario_of(context)) else {
+        return;
+    };
+    if !references.wait_for_serial_runs(&context.unit).await {
         return;
     }
     let serial_runs = context.fault_free_runs();
     let [first, second] = serial_runs.as_slice() else { return };
     let Ok(rows) = Rows::read(context, spec).await else { return };
-    if let Review::Duplicated(events) = rows.review(spec, [first, second], None) {
-        references.show_early_finding(format!(
-            "{} processed twice in {scenario}; the verdict follows the wait for late effects",
-            format_ids(&events)
-        ));
+    let Review::Duplicated { repeated } = rows.review(spec, [first, second], None) else { return };
+    if repeated.is_empty() {
+        return;
+    }
+    references
+        .show_early_finding(format!("{} processed twice in {scenario}", format_ids(&repeated)));
+    if is_final(context, spec, &repeated, &rows, [first, second]) {
+        references.early_findings.add(&Trial::New.scenario_id(scenario));
+    }
+}
+
+/// Whether a redelivery explains the rows, and nothing suggests that more writes will follow.
+fn is_final(
+    context: &UnitContext,
+    spec: &StateSpec,
+    repeated: &BTreeSet<String>,
+    rows: &Rows,
+    serial_runs: [&History; 2],
+) -> bool {
+    let is_redelivered = repeated.iter().all(|event| context.progress().delivery_count(event) > 1);
+    let has_timer = spec.settle_s.is_some()
+        || serial_runs.iter().any(|run| footprints::longest_pause(run) > BRIEF_REST);
+    let lacks_writes = spec.lacks_writes(&rows.tables, &serial_runs)
+        || rows.tables.iter().any(|table| spec.lacks_declared_effect(table));
+    is_redelivered && !has_timer && !lacks_writes && spec.bad_message_before.is_none()
+}
+
+/// Call it once the unit's burst has ended.
+pub(super) fn has_decided_run(context: &UnitContext, spec: &StateSpec) -> bool {
+    let (Some(references), Some(scenario)) = (references_of(context), scenario_of(context)) else {
+        return false;
+    };
+    references.early_findings.contains(&Trial::New.scenario_id(scenario))
+        && context.finished_runs(spec.burst.as_slice()).iter().any(History::ends_at_repeated_row)
+}
+
+pub(super) async fn wait_until_run_is_decided(context: &UnitContext) {
+    match references_of(context) {
+        Some(references) => references.early_findings.wait_until_decided().await,
+        None => std::future::pending().await,
     }
 }

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 
 use super::quiet_period::{POLL_INTERVAL, QuietPeriod};
 use super::state::{Rows, Writes, current_writes, has_written_all, writes_of_control};
-use super::{late_retries, learned_settle_time, leases, timers};
+use super::{early_finding, late_retries, learned_settle_time, leases, timers};
 use crate::checks::completion::decision::Decision;
 use crate::checks::completion::limits::{
     BACKGROUND_WORK, BRIEF_REST, LONGEST_PAUSE, SLOWNESS_FACTOR, STORE_TIMEOUT,
@@ -84,6 +84,7 @@ pub(super) struct Finishing<'a> {
     learned_spec: StateSpec,
     references: &'a [History],
     control_writes: Option<Writes>,
+    has_decided_run: bool,
     quiet: Mutex<QuietPeriod>,
 }
 
@@ -102,6 +103,7 @@ impl<'a> Finishing<'a> {
             control_writes: references
                 .first()
                 .and_then(|run| writes_of_control(&context.unit, spec, run)),
+            has_decided_run: early_finding::has_decided_run(context, spec),
             quiet: Mutex::new(so_far),
         }
     }
@@ -139,6 +141,7 @@ impl<'a> Finishing<'a> {
                 pause = timers::allowed_pause(context, self.references, has_expected_state).await?;
             }
             let mut end = match &pause {
+                Some(pause) if has_expected_state => self.wait_for_timer(pause).await?,
                 Some(pause) => self.wait_for_write(Awaited::PendingWork(pause)).await?,
                 None => PauseEnd::Decided(Decision::Finished(reason)),
             };
@@ -164,7 +167,8 @@ impl<'a> Finishing<'a> {
                 PauseEnd::Decided(decision) => {
                     if has_pending_work {
                         self.record_polling();
-                    } else if pause.is_some() {
+                    } else if pause.is_some() && decision != Decision::Finished(Finish::RepeatedRow)
+                    {
                         timers::note_no_write(&context.unit, context.supervisor());
                     }
                     note_decision(context.supervisor(), &context.recorder, &decision);
@@ -198,6 +202,7 @@ impl<'a> Finishing<'a> {
             is_serial_run: context.unit.is_serial() || context.unit.is_overlap(),
             has_expected_state: quiet.has_expected_state == Some(true),
             has_expected_writes: self.control_writes.as_ref() == Some(&quiet.writes),
+            has_repeated_row: self.has_decided_run,
         }
     }
 
@@ -369,7 +374,7 @@ impl<'a> Finishing<'a> {
                 None
             }
             Review::Unfinished(work) => Pause::for_work(&work, self.circumstances()),
-            Review::Different | Review::Duplicated(_) => None,
+            Review::Different | Review::Duplicated { .. } => None,
         };
         // A control loses on purpose, and a burst has its own wait for a timer.
         let loss = match context.unit.role {
@@ -385,6 +390,18 @@ impl<'a> Finishing<'a> {
             has_polled: self.quiet().has_polled(context),
             is_self_managed: context.services().has_self_managed(),
             longest_outage: longest_outage(&context.unit),
+        }
+    }
+
+    /// For a burst that lacks nothing. A service that polls its database has shown a timer.
+    async fn wait_for_timer(&self, pause: &Pause) -> Result<PauseEnd, EnvError> {
+        let needless = async {
+            early_finding::wait_until_run_is_decided(self.context).await;
+            !self.quiet().has_polled(self.context)
+        };
+        tokio::select! {
+            end = self.wait_for_write(Awaited::PendingWork(pause)) => end,
+            true = needless => Ok(PauseEnd::Decided(Decision::Finished(Finish::RepeatedRow))),
         }
     }
 

@@ -128,6 +128,10 @@ impl UnitProgress {
         self.lock().events.received
     }
 
+    pub(crate) fn delivery_count(&self, event: &str) -> usize {
+        self.lock().events.receivers(event).count()
+    }
+
     pub(crate) fn has_received(&self, process: &Process, event: &str) -> bool {
         self.lock().events.receivers(event).any(|receiver| receiver == process)
     }

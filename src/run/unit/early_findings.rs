@@ -1,0 +1,80 @@
+//! Collects the scenarios that repeat a row while the burst still waits for a timer.
+//!
+//! Once they decide the run, that wait ends. A pass needs it, so no cell of such a run can pass.
+
+use std::collections::BTreeSet;
+
+use tokio::sync::watch;
+
+/// The failures after which a run has nothing left to find.
+#[derive(Debug, Clone, Default)]
+pub(crate) enum Goal {
+    #[default]
+    Unknown,
+    FirstFailure,
+    /// The ids of all selected scenarios.
+    Scenarios(BTreeSet<String>),
+}
+
+#[derive(Debug, Default)]
+struct State {
+    goal: Goal,
+    failed: BTreeSet<String>,
+}
+
+impl State {
+    fn is_decided(&self) -> bool {
+        let has_reached_goal = match &self.goal {
+            Goal::Unknown => false,
+            Goal::FirstFailure => true,
+            Goal::Scenarios(selected) => selected.is_subset(&self.failed),
+        };
+        has_reached_goal && !self.failed.is_empty()
+    }
+}
+
+/// Clones share their state.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct EarlyFindings(watch::Sender<State>);
+
+impl EarlyFindings {
+    pub(crate) fn set_goal(&self, goal: Goal) {
+        self.0.send_modify(|state| state.goal = goal);
+    }
+
+    pub(crate) fn add(&self, scenario: &str) {
+        self.0.send_if_modified(|state| state.failed.insert(scenario.to_owned()));
+    }
+
+    pub(crate) fn contains(&self, scenario: &str) -> bool {
+        self.0.borrow().failed.contains(scenario)
+    }
+
+    pub(crate) async fn wait_until_decided(&self) {
+        // This cannot fail, because the sender lives as long as `self`.
+        let _ = self.0.subscribe().wait_for(State::is_decided).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    #[test]
+    fn a_run_is_decided_by_its_first_finding_or_by_those_of_all_its_scenarios() {
+        let findings = EarlyFindings::default();
+        let is_decided = || findings.wait_until_decided().now_or_never().is_some();
+        findings.set_goal(Goal::FirstFailure);
+        assert!(!is_decided());
+        findings.add("crash");
+        assert!(is_decided());
+        findings.set_goal(Goal::Scenarios(BTreeSet::from(["crash", "copy"].map(String::from))));
+        assert!(!is_decided());
+        findings.add("copy");
+        assert!(is_decided());
+        findings.set_goal(Goal::Unknown);
+        assert!(!is_decided());
+    }
+}
