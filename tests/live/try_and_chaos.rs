@@ -116,6 +116,18 @@ fn try_fails_a_faulty_service_on_kafka_only_after_its_commit() {
     assert_eq!(cell["marks"]["lost"], json!([]));
 }
 
+#[test]
+#[ignore = "needs a container engine"]
+fn a_repeated_row_ends_a_run_that_has_no_other_scenario() {
+    let options = "--broker kafka --only killed-before-ack";
+    let output = run_line(&format!("try {options} {}", default_arguments("no-dedup")), &[]);
+    let cells = verified_cells(&output, 1);
+    assert_eq!(cells.len(), 1);
+    assert_eq!(failed_checks(&cells[0]), ["state"]);
+    assert_eq!(cells[0]["marks"]["lost"], json!([]));
+    assert!(output.stderr.contains(" processed twice in killed-before-ack"), "{}", output.stderr);
+}
+
 /// The first kill of every seed comes after a commit, so this service must repeat a write.
 #[test]
 #[ignore = "needs a container engine"]

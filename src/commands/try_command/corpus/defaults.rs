@@ -7,6 +7,8 @@ use super::damage::{Damage, Victim};
 use crate::checks::service::risks::policy::Consequence;
 use crate::checks::service::risks::{Assessment, refused_writes};
 use crate::evidence::History;
+use crate::evidence::event::Event;
+use crate::evidence::event::decision::{Decision, Finish};
 use crate::evidence::source::HistorySource;
 use crate::names::Outcome::{self, Fail, Inconclusive, Pass};
 use crate::plan::Cell;
@@ -98,6 +100,28 @@ fn an_allowed_stop_excuses_no_harm_to_an_earlier_event() {
         recording.replace_subject(victim.damaged(damage).expect("a processed event"));
         assert_eq!(recording.judge_allowing(&["tombstone"]).0, Fail, "{damage:?}");
     }
+}
+
+#[test]
+fn a_run_that_skipped_the_wait_for_late_effects_can_fail_but_not_pass() {
+    let mut recording = Recording::of_scenario("pulsar-correct", "killed-before-ack");
+    assert_eq!(recording.judge_allowing(&[]).0, Pass);
+
+    let burst_id = recording.cell().burst_id().expect("a burst");
+    let mut records = recording.history(&burst_id).records().to_vec();
+    for record in &mut records {
+        if let Event::Decided(Decision::Finished(reason)) = &mut record.event {
+            *reason = Finish::RepeatedRow;
+        }
+    }
+    recording.evidence.histories.insert(burst_id, Ok(History::from_records(records)));
+    assert_eq!(recording.judge_allowing(&[]).0, Inconclusive);
+
+    let history = recording.history(&recording.cell().subject);
+    let reference = recording.history(&recording.cell().baseline);
+    let victim = Victim { event: "e-0003", history: &history, reference: &reference };
+    recording.replace_subject(victim.damaged(Damage::Repetition).expect("a processed event"));
+    assert_eq!(recording.judge_allowing(&[]).0, Fail);
 }
 
 /// The errors of these runs are injected, but their traffic is that of a refusal.
