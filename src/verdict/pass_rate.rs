@@ -15,6 +15,7 @@ const SIGNIFICANCE_LEVEL: f64 = 0.05;
 /// The subject units of a cell. Most cells have one.
 pub(super) struct Repetitions<'a> {
     runs: Vec<&'a JudgedUnit<'a>>,
+    planned_count: usize,
     /// A unit that the plan does not have, or that is not judged yet.
     missing_id: Option<&'a String>,
     /// `None` if the scenario is not repeated.
@@ -26,7 +27,7 @@ impl<'a> Repetitions<'a> {
         let missing_id = cell.subject_ids().find(|id| !units.contains_key(id.as_str()));
         let runs = cell.subject_ids().filter_map(|id| units.get(id.as_str())).collect();
         let required_passes = cell.rate.as_ref().map(|rate| rate.at_least as usize);
-        Self { runs, missing_id, required_passes }
+        Self { runs, planned_count: cell.subject_ids().count(), missing_id, required_passes }
     }
 
     /// The status of each run, in the order of `runs`.
@@ -35,8 +36,8 @@ impl<'a> Repetitions<'a> {
     }
 
     fn has_too_many_failures(&self, statuses: &[UnitStatus]) -> bool {
-        let planned = self.runs.len() + usize::from(self.missing_id.is_some());
-        let allowed = self.required_passes.map_or(0, |required| planned.saturating_sub(required));
+        let allowed =
+            self.required_passes.map_or(0, |required| self.planned_count.saturating_sub(required));
         count_failed(statuses) > allowed
     }
 

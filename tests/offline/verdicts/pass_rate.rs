@@ -129,6 +129,16 @@ fn run_missing_from_the_plan_is_inconclusive() {
 }
 
 #[test]
+fn every_missing_run_could_still_pass() {
+    let report = judge_three_runs(4, |fixture| {
+        let repetitions = fixture.cell_mut().rate.as_mut().unwrap();
+        repetitions.others.extend(["subject+run-4", "subject+run-5"].map(String::from));
+        fixture.edit_history(RUN_2, add_duplicate_effect);
+    });
+    assert_outcome(&report, Outcome::Inconclusive, Some(Cause::RunnerError), "has no unit");
+}
+
+#[test]
 fn uncaught_control_makes_repeated_runs_inconclusive() {
     let report = judge_three_runs(3, |fixture| {
         fixture.cell_mut().controls[0].caught_by = String::from("drained");
