@@ -5,12 +5,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use super::directory_lock::{DirectoryLock, LOCK_FILE};
 use super::{output_files, previous_run};
-use crate::commands::planning::secrets::{redact, without_inputs};
+use crate::commands::planning::secrets::{redact, redact_plan, without_inputs};
 use crate::commands::{own_folders, stderr};
 use crate::evidence::hashing::sha256_of;
 use crate::evidence::source::HistoryFiles;
@@ -31,19 +30,11 @@ pub(crate) fn planned_histories(dir: &Path, plan: &Plan) -> HistoryFiles {
     plan.units.iter().map(|unit| (unit.id.clone(), Ok(dir.join(unit.history_path())))).collect()
 }
 
-/// Redacts a value, writes it atomically as JSON and returns the file's SHA-256.
-pub(crate) fn write<T: Serialize + DeserializeOwned>(
-    dir: &Path,
-    name: &str,
-    value: &T,
-) -> Result<String, EvidenceError> {
-    let redacted = redact(value).map_err(|e| evidence_error(&dir.join(name), e))?;
-    write_json(dir, name, redacted.as_ref().unwrap_or(value))
-}
-
-/// Writes `plan.json`, without the messages and variables of services.
+/// Writes `plan.json`, without secrets and the inputs of services. Returns its SHA-256.
 pub(super) fn write_plan(dir: &Path, plan: &Plan) -> Result<String, EvidenceError> {
-    write(dir, PLAN_FILE, &without_inputs(plan))
+    let plan = without_inputs(plan);
+    let redacted = redact_plan(&plan).map_err(|e| evidence_error(&dir.join(PLAN_FILE), e))?;
+    write_json(dir, PLAN_FILE, redacted.as_ref().unwrap_or(&plan))
 }
 
 /// Writes `run.json` with the current report revision.
