@@ -193,7 +193,8 @@ fn confirm_power_cut(
         Some(true) => Ok(()),
         Some(false) => Err(mismatch!(
             "the kernel wrote the unsynced data of {server} to its disk before the power was cut; \
-             cut it earlier, or raise `vm.dirty_expire_centisecs`"
+             cut it earlier, or raise `vm.dirty_expire_centisecs`, and let no other process call \
+             `sync`"
         )),
         None => Err(missing!("the power of {server} was not cut")),
     }
