@@ -125,7 +125,7 @@ fn a_repeated_row_ends_a_run_that_has_no_other_scenario() {
     assert_eq!(cells.len(), 1);
     assert_eq!(failed_checks(&cells[0]), ["state"]);
     assert_eq!(cells[0]["marks"]["lost"], json!([]));
-    assert!(output.stderr.contains(" processed twice in killed-before-ack"), "{}", output.stderr);
+    assert!(output.stdout.contains("If a timer of the service merges"), "{}", output.stdout);
 }
 
 /// The first kill of every seed comes after a commit, so this service must repeat a write.

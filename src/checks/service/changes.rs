@@ -33,6 +33,8 @@ pub(crate) struct StateChanges {
     pub(crate) order_dependent: Vec<String>,
     /// Writes were missing, and the service still queried its database at the end.
     pub(crate) was_still_polling: bool,
+    /// The run did not wait for a timer.
+    pub(crate) ends_at_repeated_row: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -134,6 +136,7 @@ impl StateSpec {
             dead_lettered: &run.dead_lettered | &self.redriven(history),
             was_still_polling: history.events().any(is_polling)
                 && !history.events().any(is_overdue),
+            ends_at_repeated_row: history.ends_at_repeated_row(),
             ignored: ignored_tables
                 .into_iter()
                 .map(|name| (name, IgnoreReason::Requested))

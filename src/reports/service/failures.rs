@@ -67,6 +67,7 @@ impl ServiceRun<'_> {
             failures.iter().find_map(Diagnosed::dlq_hint),
             simplest.redrive_hint(),
             simplest.settle_hint(),
+            simplest.timer_hint(),
             simplest.timeout_hint(),
         ];
         let timeline = simplest.scenario.timeline.as_ref().filter(|_| diagnosis.race.is_none());
@@ -230,6 +231,15 @@ impl Diagnosed<'_> {
         let is_pause = self.scenario.stall_kind == Some(StallKind::Pause);
         (is_pause && self.diagnosis.cause.is_none()).then(|| {
             format!("If such a pause is expected, raise {}.", self.setting_names().deadline)
+        })
+    }
+
+    fn timer_hint(&self) -> Option<String> {
+        self.scenario.changes.ends_at_repeated_row.then(|| {
+            let settle = self.setting_names().settle;
+            format!(
+                "If a timer of the service merges such rows later, set {settle} above its period."
+            )
         })
     }
 
