@@ -151,6 +151,8 @@ struct SerialRun<'a> {
     context: &'a UnitContext,
     spec: &'a StateSpec,
     pacer: Pacer,
+    /// The retries of the poison message in an earlier run. They delay no event before it.
+    poison_pause: Duration,
     /// The tables before the current event.
     tables: Vec<Table>,
     /// Only the first run of a pair gives rows their owners.
@@ -169,14 +171,21 @@ struct SerialRun<'a> {
 impl<'a> SerialRun<'a> {
     async fn begin(context: &'a UnitContext, spec: &'a StateSpec) -> Result<Self, EnvError> {
         let mut pacer = Pacer::new(spec.settle_time());
+        let poison = Vec::from_iter(context.unit.workload.poison.iter().copied().map(event_id));
+        let mut poison_pause = Duration::ZERO;
         for footprint in context.fault_free_runs().iter().flat_map(footprints::of) {
             let counts = footprint.tables.iter().map(|table| (table.label.clone(), table.writes));
-            pacer.learn(&counts.collect(), Duration::from_micros(footprint.longest_pause_us));
+            let mut pause = Duration::from_micros(footprint.longest_pause_us);
+            if poison.contains(&footprint.event) {
+                poison_pause = poison_pause.max(std::mem::take(&mut pause));
+            }
+            pacer.learn(&counts.collect(), pause);
         }
         let run = Self {
             context,
             spec,
             pacer,
+            poison_pause,
             tables: judged_tables(context, spec).await?,
             reads_rows: context.unit.role == UnitRole::Serial(PairMember::First),
             has_written: false,
@@ -243,6 +252,9 @@ impl<'a> SerialRun<'a> {
     async fn publish(&mut self, ordinal: u32, count: usize) -> Result<Next, EnvError> {
         let context = self.context;
         let began_us = context.recorder.now_us();
+        if context.unit.workload.poison.contains(&ordinal) {
+            self.pacer.allow_pause(self.poison_pause);
+        }
         release(context, ordinal);
         let Some(handling) = self.follow(count).await? else { return Ok(Next::PublishAll) };
         let Handling { next, step, since_change, longest_pause, has_late_writes } = handling;

@@ -76,9 +76,14 @@ impl Pacer {
         }
     }
 
+    /// Allows for this pause within an event from now on.
+    pub(crate) fn allow_pause(&mut self, pause: Duration) {
+        self.longest_pause = self.longest_pause.max(pause);
+    }
+
     /// Learns from a finished event of this run or of an earlier one.
     pub(crate) fn learn(&mut self, writes: &Writes, longest_pause: Duration) {
-        self.longest_pause = self.longest_pause.max(longest_pause);
+        self.allow_pause(longest_pause);
         if writes.is_empty() {
             self.are_alike = false;
             return;
