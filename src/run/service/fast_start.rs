@@ -60,8 +60,7 @@ pub(super) fn jar_command(program: &ServiceSpec) -> Result<JarCommand, FastStart
     JarCommand::parse(&words, &folder, &variable)
 }
 
-/// Prepares the unit's jars as far as is possible by now. The unit waits for an archive that is
-/// being written, because a start without it would cost about as much. A restart never waits.
+/// Prepares the unit's jars as far as is possible by now. A restart never waits for that.
 pub(super) async fn prepare(context: &UnitContext) {
     for worker in context.unit.workers.values() {
         let Some(program) = worker.program.as_ref().filter(|program| program.fast_start) else {
@@ -83,6 +82,12 @@ pub(super) async fn prepare(context: &UnitContext) {
 
 async fn prepare_in_time(context: &UnitContext, command: JarCommand) -> Result<(), FastStartError> {
     static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+    // All other units wait for the fault-free runs, so those start without the archive. The burst
+    // writes it during its wait for a timer, which leaves the CPU idle.
+    let is_starting = context.started_processes().is_empty();
+    if context.unit.is_reference() && is_starting && STATE.lock().find(&command).is_some() {
+        return Ok(());
+    }
     let began = Instant::now();
     let limit = context.deadline.at().saturating_duration_since(began) / 2;
     let preparation = async {
@@ -172,20 +177,14 @@ pub(super) fn note_started(supervisor: &SupervisorState, unit_tag: &str, process
     }
 }
 
-/// Takes the class lists of a unit whose processes have ended. It writes the archives at once,
-/// because the burst's wait for a timer leaves the CPU idle.
-pub(super) async fn learn(context: &UnitContext) {
-    let mut has_list = false;
+/// Takes the class lists of a unit whose processes have ended.
+pub(super) fn learn(context: &UnitContext) {
     for worker in context.started_processes() {
         let tag = format!("{}/{}", context.tag, worker.process);
         let listing = STATE.lock().listing.extract_if(.., |(known, _)| *known == tag).next();
         if let Some((_, jar)) = listing {
             jar.finish_class_list(&tag, context.progress().is_ready(&worker.process));
-            has_list = true;
         }
-    }
-    if has_list && context.progress().halt_reason().is_none() {
-        prepare(context).await;
     }
 }
 

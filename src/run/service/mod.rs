@@ -170,7 +170,7 @@ impl Subject for Service<'_> {
         let context = self.context;
         network::record(context.supervisor(), &context.recorder);
         jvm_options::note_once(context);
-        fast_start::learn(context).await;
+        fast_start::learn(context);
         stored_offsets::record(context);
         rejection::conclude(context).await;
         if context.unit.has_fixed_names() || topics::is_discovery(&context.unit) {

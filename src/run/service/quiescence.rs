@@ -16,7 +16,7 @@ use self::finishing::Finishing;
 use self::quiet_period::QuietPeriod;
 use self::state::Writes;
 pub(crate) use self::state::{Completeness, has_expected_state, has_written_all};
-use super::plain;
+use super::{fast_start, plain};
 use crate::checks::completion::limits::BRIEF_REST;
 use crate::checks::completion::observation::Observation;
 use crate::checks::completion::rules::rest;
@@ -79,7 +79,12 @@ pub(crate) async fn wait_until_finished(context: &UnitContext) -> Result<(), Env
     // In another order, the service need not write what those runs did.
     let expected = if spec.schedule.is_some() { &[] } else { fault_free_runs.as_slice() };
     let finishing = Finishing::new(context, spec, expected, quiet);
-    finishing.run().await?;
+    let archiving = async {
+        if context.unit.is_burst() && context.progress().halt_reason().is_none() {
+            fast_start::prepare(context).await;
+        }
+    };
+    join(finishing.run(), archiving).await.0?;
     // Listing ports makes the kernel search all of its sockets.
     if context.unit.is_reference() {
         context.recorder.record(Event::Listening { ports: plain::listening_ports(context) });
