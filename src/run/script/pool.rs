@@ -206,7 +206,7 @@ impl CallWorker {
     }
 
     pub(super) fn send(&self, request: &Request<'_>) {
-        self.live().write_line(serde_json::json!(request).to_string());
+        self.live().write_line(request.to_json().to_string());
     }
 
     /// Cancelling this loses no output.
