@@ -384,7 +384,7 @@ fn the_scope_has_the_settings_that_checks_need() {
 fn waits_come_from_the_configured_timers() {
     let plan = plan(&request());
     let sum = |part: &str| unit(&plan, part).waits.iter().map(|wait| wait.ms).sum::<u64>();
-    assert_eq!(sum("inside-limit@kafka-4.4.0+rdkafka"), 1200);
+    assert_eq!(sum("inside-limit@kafka-4.4.0+rdkafka"), 600);
     assert_eq!(sum("past-limit@pulsar-5.0.2+pulsar"), 1000);
     assert_eq!(sum("sigkill-before-ack@kafka-4.4.0+rdkafka"), 0, "a static member");
     assert_eq!(sum("missing-topic@kafka-4.4.0"), 540, "refusal, and two backoffs");

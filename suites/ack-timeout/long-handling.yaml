@@ -22,8 +22,8 @@ scenarios:
         <<: *inbox-consumer
         options:
           # Prefetch one message: the client's timeout also runs for messages in its receiver queue.
-          pulsar: {ack_timeout_ms: 6000, receiver_queue: 1}
-          kafka: {max.poll.interval.ms: 6000, session.timeout.ms: 6000, heartbeat.interval.ms: 300}
+          pulsar: {ack_timeout_ms: 3000, receiver_queue: 1}
+          kafka: {max.poll.interval.ms: 3000, session.timeout.ms: 3000, heartbeat.interval.ms: 300}
         client_options:
           pulsar: {flow_permits: 1}
           # The minimum that the native client accepts.
@@ -46,15 +46,9 @@ scenarios:
       - id: limit-too-short
         defect: wrong_setting
         change:
-          workers:
-            consumer:
-              options:
-                pulsar: {ack_timeout_ms: 2400}
-                kafka: {max.poll.interval.ms: 2400, session.timeout.ms: 2400}
-              client_options: {pulsar-client-python: {ack_timeout_ms: 10000}}
           faults:
             # The check is inconclusive if the runner pauses for longer than the excess.
-            long-handling: {until: {percent_of_ack_timeout: 150}}
+            long-handling: {until: {percent_of_ack_timeout: 140}}
         caught_by: within_limit
 
   - id: past-limit

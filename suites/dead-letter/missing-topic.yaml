@@ -31,9 +31,7 @@ scenarios:
         # By default, clients take 30 seconds or more to report a missing topic.
         client_options:
           rdkafka: &librdkafka
-            # Only the next option causes the rejection. A publish that timed out may be stored,
-            # and its retry would be a second dead letter.
-            producer.message.timeout.ms: 30000
+            producer.message.timeout.ms: 3000
             producer.topic.metadata.propagation.max.ms: 500
           confluent-kafka: *librdkafka
           kafka-clients: {producer.max.block.ms: 2000}

@@ -57,7 +57,7 @@ fn timers_keep_their_ratios() {
     assert_eq!(disconnected.scope.faults, disconnected.faults);
 
     let unchanged = subject(&plan, "dead-letter/missing-topic");
-    assert_eq!(option(unchanged, "producer.message.timeout.ms"), "30000");
+    assert_eq!(option(unchanged, "producer.message.timeout.ms"), "3000");
 }
 
 #[test]
