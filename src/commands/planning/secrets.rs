@@ -223,9 +223,11 @@ pub(crate) fn redact_plan(plan: &Plan) -> Result<Option<Plan>, RedactionError> {
     fn is_unchanged(part: &impl Serialize) -> bool {
         serde_json::to_value(part).is_ok_and(|json| secrets::redact_document(&json).is_none())
     }
-    let Plan { version: _, seed: _, suite_hash, profile, left_out, declared_clients, cells, units } =
+    // Every field is named, so that a new one cannot escape the search.
+    let Plan { version, seed, suite_hash, profile, left_out, declared_clients, cells, units } =
         plan;
-    let has_nothing_to_redact = is_unchanged(&(suite_hash, profile, left_out, declared_clients))
+    let header = (version, seed, suite_hash, profile, left_out, declared_clients);
+    let has_nothing_to_redact = is_unchanged(&header)
         && cells.par_iter().all(is_unchanged)
         && units.par_iter().all(is_unchanged);
     if has_nothing_to_redact { Ok(None) } else { redact(plan) }
