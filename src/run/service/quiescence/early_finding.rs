@@ -37,14 +37,17 @@ pub(super) async fn look(context: &UnitContext, spec: &StateSpec) {
     if repeated.is_empty() {
         return;
     }
-    references
-        .show_early_finding(format!("{} processed twice in {scenario}", format_ids(&repeated)));
+    let events = format_ids(&repeated);
+    references.show_early_finding(format!(
+        "{events} processed twice in {scenario} so far; the verdict follows"
+    ));
     if is_final(context, spec, &repeated, &rows, [first, second]) {
         references.early_findings.add(&Trial::New.scenario_id(scenario));
     }
 }
 
-/// Whether a redelivery explains the rows, and nothing suggests that more writes will follow.
+/// Whether a redelivery explains the rows, and nothing suggests that more writes will follow. A
+/// timer may merge the rows of a staging table, which would cure the repetition.
 fn is_final(
     context: &UnitContext,
     spec: &StateSpec,
