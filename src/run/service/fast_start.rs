@@ -60,14 +60,28 @@ pub(super) fn jar_command(program: &ServiceSpec) -> Result<JarCommand, FastStart
     JarCommand::parse(&words, &folder, &variable)
 }
 
-/// Prepares the unit's jars as far as is possible by now. A restart never waits for that.
+/// Prepares the unit's jars before its first start. A restart never waits for that.
 pub(super) async fn prepare(context: &UnitContext) {
+    // All other units wait for the fault-free runs, so those do not stop to write an archive.
+    let is_due =
+        |command: &JarCommand| !context.unit.is_reference() || STATE.lock().find(command).is_none();
+    advance_jars(context, is_due).await;
+}
+
+/// For a unit whose long wait leaves the CPU idle.
+pub(super) async fn write_archives(context: &UnitContext) {
+    advance_jars(context, |_| true).await;
+}
+
+/// Prepares the jars that are due, as far as is possible by now.
+async fn advance_jars(context: &UnitContext, is_due: impl Fn(&JarCommand) -> bool) {
     for worker in context.unit.workers.values() {
         let Some(program) = worker.program.as_ref().filter(|program| program.fast_start) else {
             continue;
         };
         let outcome = match jar_command(program) {
-            Ok(command) => prepare_in_time(context, command).await,
+            Ok(command) if is_due(&command) => advance_in_time(context, command).await,
+            Ok(_) => Ok(()),
             // `try` gives the key to every command, and a JVM service can have a script beside it.
             Err(FastStartError::NoJarCommand) if worker.role != Role::Consumer => Ok(()),
             Err(error) => Err(error),
@@ -80,14 +94,8 @@ pub(super) async fn prepare(context: &UnitContext) {
     }
 }
 
-async fn prepare_in_time(context: &UnitContext, command: JarCommand) -> Result<(), FastStartError> {
+async fn advance_in_time(context: &UnitContext, command: JarCommand) -> Result<(), FastStartError> {
     static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
-    // All other units wait for the fault-free runs, so those start without the archive. The burst
-    // writes it during its wait for a timer, which leaves the CPU idle.
-    let is_starting = context.started_processes().is_empty();
-    if context.unit.is_reference() && is_starting && STATE.lock().find(&command).is_some() {
-        return Ok(());
-    }
     let began = Instant::now();
     let limit = context.deadline.at().saturating_duration_since(began) / 2;
     let preparation = async {

@@ -81,7 +81,7 @@ pub(crate) async fn wait_until_finished(context: &UnitContext) -> Result<(), Env
     let finishing = Finishing::new(context, spec, expected, quiet);
     let archiving = async {
         if context.unit.is_burst() && context.progress().halt_reason().is_none() {
-            fast_start::prepare(context).await;
+            fast_start::write_archives(context).await;
         }
     };
     join(finishing.run(), archiving).await.0?;
