@@ -136,7 +136,10 @@ impl Lock {
         let servers = actual.servers.iter().filter_map(|(pin, hash)| match self.servers.get(pin) {
             Some(locked) if locked == hash => None,
             Some(locked) => Some(format!("{pin}: expected sha256 {locked}, found {hash}")),
-            None => Some(format!("{pin}: missing from the lock file, found sha256 {hash}")),
+            None => {
+                let option = format!("--pin {}", pin.replacen('-', "=", 1));
+                Some(format!("{pin}: missing from the lock file; lock it with `{option}`"))
+            }
         });
         let workers =
             actual.workers.iter().filter_map(|(name, worker)| match self.workers.get(name) {
@@ -331,7 +334,7 @@ mod tests {
         assert_eq!(differences(&lock("aa", "0.39.0", "ee")), files);
         let nothing = Lock { version: VERSION, ..Lock::default() };
         let missing = nothing.differences(&locked).join("|");
-        assert!(missing.contains("kafka-4.3.1: missing from the lock file, found sha256 aa"));
+        assert!(missing.contains("the lock file; lock it with `--pin kafka=4.3.1`"));
         assert!(missing.contains("worker rust: missing from the lock file"));
         // The lock may have entries that this plan does not need.
         assert_eq!(locked.differences(&nothing), [""; 0]);
