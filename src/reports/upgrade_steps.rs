@@ -44,8 +44,8 @@ fn describe_load(load: &StepLoad) -> String {
 pub(super) fn of_service(report: &RunReport) -> Vec<String> {
     let line = |(_, step): (_, &UpgradeStep)| {
         let load = step.load.as_ref().filter(|_| !step.is_refused())?;
-        let restarts = format_count(load.restarts, "restart");
-        Some(format!("{}: {}, {restarts} of the service", step.title(), describe_load(load)))
+        let exits = format_count(load.restarts, "exit");
+        Some(format!("{}: {}, {exits} of the service", step.title(), describe_load(load)))
     };
     listed_steps(report).into_iter().filter_map(line).collect()
 }
