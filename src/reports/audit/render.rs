@@ -123,7 +123,7 @@ impl Audit {
             |finding: &Finding| finding.fails && finding.old_standing == Some(Standing::Untested);
         let caveat = match self.ids_where(is_unknown_before).len() {
             0 => String::new(),
-            count => format!(" The old version was not tested for {count}, so it may have them."),
+            count => format!(" The old version, untested for {count} of these, may be no better."),
         };
         let result = match self.verdict {
             Verdict::Fail => {
