@@ -294,3 +294,11 @@ fn no_value_of_an_env_file_is_drafted_however_the_file_is_written() {
         assert_eq!(drafted(&[("main.py", PYTHON_SCRIPT), (name, decorated)]).1, expected, "{name}");
     }
 }
+
+#[test]
+fn a_variable_with_an_https_default_is_named_without_its_address() {
+    let code = "getenv('PAY_URL', 'https://pay.example/v1')\ngetenv('SHOP_NAME', 'shop')\n";
+    let (_, text) = drafted(&[("main.py", &format!("{PYTHON_SCRIPT}{code}"))]);
+    assert!(text.contains("HTTPS address: PAY_URL.\n"), "{text}");
+    assert!(!text.contains("pay.example"), "{text}");
+}

@@ -107,6 +107,19 @@ pub(super) fn add_variables(
         draft.comment("Set any that has none in `env`: to a name, {topic}, {group} or {port}.");
     }
     add_tasks(draft, subject, &known, &context);
+    explain_apis(draft, &variables);
+}
+
+/// No task, because many services call such an address only to log in or to report.
+fn explain_apis(draft: &mut Draft, variables: &Variables) {
+    let apis = variables.by_name.iter().filter(|(_, variable)| {
+        variable.is_read && variable.has_value(|value| value.contains("https://"))
+    });
+    let names = Vec::from_iter(apis.map(|(name, _)| name.as_str()));
+    if !names.is_empty() {
+        draft.explain(&format!("These default to an HTTPS address: {}", names.join(", ")));
+        draft.comment("To replace an API, add `http: api`, and set its variable to '{http:api}'.");
+    }
 }
 
 fn classify(variables: &Variables, uses_postgres: bool) -> Vec<Known<'_>> {
