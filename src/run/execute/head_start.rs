@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
@@ -26,11 +26,8 @@ use crate::host::wait;
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
 use crate::run::execute::admission;
+use crate::run::unit::leaders::SECOND_RUN_DELAY;
 use crate::run::unit::references::{self, Status};
-
-/// A value that comes from the clock, in whole seconds, must differ between the fault-free runs.
-/// The delay begins after the first run's first write.
-const SECOND_RUN_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct HeadStarts {

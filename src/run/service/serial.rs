@@ -1,6 +1,7 @@
 //! Publishes the events of a serial run one at a time, and records the footprint of each.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,8 +29,9 @@ use crate::names::{Cause, Role};
 use crate::plan::{PairMember, UnitRole};
 use crate::run::unit::activity::Stopwatch;
 use crate::run::unit::context::{UnitContext, abort};
+use crate::run::unit::leaders::Leader;
 use crate::run::unit::supervisor_state::SupervisorState;
-use crate::run::unit::{feed, workload};
+use crate::run::unit::{feed, references, workload};
 use crate::servers::effects::{self, selectors};
 
 /// The rows of a serial run after its latest event, with their owners.
@@ -153,6 +155,8 @@ struct SerialRun<'a> {
     pacer: Pacer,
     /// The retries of the poison message in an earlier run. They delay no event before it.
     poison_pause: Duration,
+    /// Set in the first run of a pair.
+    leader: Option<Leader>,
     /// The tables before the current event.
     tables: Vec<Table>,
     /// Only the first run of a pair gives rows their owners.
@@ -170,35 +174,53 @@ struct SerialRun<'a> {
 
 impl<'a> SerialRun<'a> {
     async fn begin(context: &'a UnitContext, spec: &'a StateSpec) -> Result<Self, EnvError> {
-        let mut pacer = Pacer::new(spec.settle_time());
-        let poison = Vec::from_iter(context.unit.workload.poison.iter().copied().map(event_id));
-        let mut poison_pause = Duration::ZERO;
-        for footprint in context.fault_free_runs().iter().flat_map(footprints::of) {
-            let counts = footprint.tables.iter().map(|table| (table.label.clone(), table.writes));
-            let mut pause = Duration::from_micros(footprint.longest_pause_us);
-            if poison.contains(&footprint.event) {
-                poison_pause = poison_pause.max(std::mem::take(&mut pause));
-            }
-            pacer.learn(&counts.collect(), pause);
-        }
-        let run = Self {
+        let is_first = context.unit.role == UnitRole::Serial(PairMember::First);
+        let leaders = context.references().filter(|_| is_first).map(|all| &all.leaders);
+        let mut run = Self {
             context,
             spec,
-            pacer,
-            poison_pause,
+            pacer: Pacer::new(spec.settle_time()),
+            poison_pause: Duration::ZERO,
+            leader: leaders.map(|leaders| leaders.add(&context.unit.id)),
             tables: judged_tables(context, spec).await?,
-            reads_rows: context.unit.role == UnitRole::Serial(PairMember::First),
+            reads_rows: is_first,
             has_written: false,
             unwritten: BTreeMap::new(),
             first_unwritten: None,
             early_ack: None,
             steps: Vec::new(),
         };
+        for footprint in context.fault_free_runs().iter().flat_map(footprints::of) {
+            run.learn_from_other_run(footprint);
+        }
         if run.reads_rows {
             let snapshot = run.snapshot().await?;
             ownership_of(context.supervisor()).advance(snapshot, None);
         }
         Ok(run)
+    }
+
+    fn learn_from_other_run(&mut self, footprint: &Footprint) {
+        let counts = footprint.tables.iter().map(|table| (table.label.clone(), table.writes));
+        let mut pause = Duration::from_micros(footprint.longest_pause_us);
+        let mut poison = self.context.unit.workload.poison.iter().copied().map(event_id);
+        if poison.any(|event| event == footprint.event) {
+            self.poison_pause = self.poison_pause.max(std::mem::take(&mut pause));
+        }
+        self.pacer.learn(&counts.collect(), pause);
+    }
+
+    /// Waits for the `count`-th footprint of the first run, beside which a head start runs.
+    async fn wait_for_leader(&self, count: usize) -> Option<Footprint> {
+        let leader = references::ids_of(&self.context.unit).first()?;
+        let mut following = pin!(self.context.references()?.leaders.follow(leader, count));
+        loop {
+            // The leader's own deadline limits this wait.
+            self.context.deadline.note_progress();
+            if let Ok(footprint) = tokio::time::timeout(BRIEF_REST, &mut following).await {
+                return footprint;
+            }
+        }
     }
 
     /// Waits until the service has finished with the `count`-th event. `None` after a halt.
@@ -251,6 +273,9 @@ impl<'a> SerialRun<'a> {
     /// Publishes the `count`-th event, and records its footprint.
     async fn publish(&mut self, ordinal: u32, count: usize) -> Result<Next, EnvError> {
         let context = self.context;
+        if let Some(footprint) = self.wait_for_leader(count).await {
+            self.learn_from_other_run(&footprint);
+        }
         let began_us = context.recorder.now_us();
         if context.unit.workload.poison.contains(&ordinal) {
             self.pacer.allow_pause(self.poison_pause);
@@ -281,6 +306,9 @@ impl<'a> SerialRun<'a> {
             ..statements
         };
         self.note_rare_writes(&footprint, step.writes, since_change.elapsed());
+        if let Some(leader) = &self.leader {
+            leader.note_finished(footprint.clone());
+        }
         context.recorder.record(Event::Footprint(footprint));
         Ok(next)
     }

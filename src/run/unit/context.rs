@@ -167,6 +167,10 @@ impl UnitContext {
         self.finished_runs(super::references::ids_of(&self.unit))
     }
 
+    pub(crate) fn references(&self) -> Option<&super::references::References> {
+        self.progress().reference_link.references.get()
+    }
+
     /// The global records of those of these units that have ended.
     pub(crate) fn finished_runs(&self, ids: &[String]) -> Vec<History> {
         let out = self.logs.ancestors().nth(2).unwrap_or(&self.logs);

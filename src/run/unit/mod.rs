@@ -7,6 +7,7 @@ pub(crate) mod context;
 pub(crate) mod early_findings;
 pub(crate) mod feed;
 mod frame_buffer;
+pub(crate) mod leaders;
 mod lifecycle;
 pub(crate) mod monitor;
 pub(crate) mod pacer;

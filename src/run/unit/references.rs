@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::early_findings::EarlyFindings;
+use super::leaders::Leaders;
 use super::progress::UnitProgress;
 use crate::checks::service::StateSpec;
 use crate::host::progress::ProgressSender;
@@ -41,6 +42,7 @@ pub(crate) struct References {
     /// The run's display, until it has shown an early finding. A head start's own is held back.
     early_display: Arc<Mutex<Option<ProgressSender>>>,
     pub(crate) early_findings: EarlyFindings,
+    pub(crate) leaders: Leaders,
 }
 
 /// A running unit's part in this.
@@ -62,6 +64,7 @@ impl References {
             statuses: watch::Sender::default(),
             early_display,
             early_findings: EarlyFindings::default(),
+            leaders: Leaders::default(),
         }
     }
 

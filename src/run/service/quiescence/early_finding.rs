@@ -11,11 +11,6 @@ use crate::evidence::History;
 use crate::names::identity::{TRY_PROPERTY, Trial, UnitId};
 use crate::plan::UnitRole;
 use crate::run::unit::context::UnitContext;
-use crate::run::unit::references::References;
-
-fn references_of(context: &UnitContext) -> Option<&References> {
-    context.progress().reference_link.references.get()
-}
 
 /// `None` unless the unit is the subject of a scenario of `try`.
 fn scenario_of(context: &UnitContext) -> Option<&str> {
@@ -24,7 +19,7 @@ fn scenario_of(context: &UnitContext) -> Option<&str> {
 }
 
 pub(super) async fn look(context: &UnitContext, spec: &StateSpec) {
-    let (Some(references), Some(scenario)) = (references_of(context), scenario_of(context)) else {
+    let (Some(references), Some(scenario)) = (context.references(), scenario_of(context)) else {
         return;
     };
     if !references.wait_for_serial_runs(&context.unit).await {
@@ -65,7 +60,7 @@ fn is_final(
 
 /// Call it once the unit's burst has ended.
 pub(super) fn has_decided_run(context: &UnitContext, spec: &StateSpec) -> bool {
-    let (Some(references), Some(scenario)) = (references_of(context), scenario_of(context)) else {
+    let (Some(references), Some(scenario)) = (context.references(), scenario_of(context)) else {
         return false;
     };
     references.early_findings.contains(&Trial::New.scenario_id(scenario))
@@ -73,7 +68,7 @@ pub(super) fn has_decided_run(context: &UnitContext, spec: &StateSpec) -> bool {
 }
 
 pub(super) async fn wait_until_run_is_decided(context: &UnitContext) {
-    match references_of(context) {
+    match context.references() {
         Some(references) => references.early_findings.wait_until_decided().await,
         None => std::future::pending().await,
     }
