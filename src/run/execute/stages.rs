@@ -50,7 +50,9 @@ pub(super) async fn run(
             && let Some(forecast) = forecaster(&unfinished_ids(shared, units))
         {
             shared.references.early_findings.set_goal(forecast.goal);
-            head_start::offer(shared, &forecast.units);
+            if !shared.references.early_findings.has_decided().await {
+                head_start::offer(shared, &forecast.units);
+            }
         }
     }
 

@@ -3,8 +3,9 @@
 //! Once they decide the run, that wait ends. A pass needs it, so no cell of such a run can pass.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use tokio::sync::watch;
+use tokio::sync::{RwLock, RwLockReadGuard, watch};
 
 /// The failures after which a run has nothing left to find.
 #[derive(Debug, Clone, Default)]
@@ -35,24 +36,39 @@ impl State {
 
 /// Clones share their state.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct EarlyFindings(watch::Sender<State>);
+pub(crate) struct EarlyFindings {
+    state: watch::Sender<State>,
+    /// Shared by the scenarios that are about to compare their rows.
+    comparisons: Arc<RwLock<()>>,
+}
 
 impl EarlyFindings {
     pub(crate) fn set_goal(&self, goal: Goal) {
-        self.0.send_modify(|state| state.goal = goal);
+        self.state.send_modify(|state| state.goal = goal);
     }
 
     pub(crate) fn add(&self, scenario: &str) {
-        self.0.send_if_modified(|state| state.failed.insert(scenario.to_owned()));
+        self.state.send_if_modified(|state| state.failed.insert(scenario.to_owned()));
     }
 
     pub(crate) fn contains(&self, scenario: &str) -> bool {
-        self.0.borrow().failed.contains(scenario)
+        self.state.borrow().failed.contains(scenario)
+    }
+
+    /// Hold the guard until the scenario's rows are compared with those of the serial runs.
+    pub(crate) async fn announce_comparison(&self) -> RwLockReadGuard<'_, ()> {
+        self.comparisons.read().await
+    }
+
+    /// Waits for the announced comparisons, so call it only once the serial runs have ended.
+    pub(crate) async fn has_decided(&self) -> bool {
+        let _all_compared = self.comparisons.write().await;
+        self.state.borrow().is_decided()
     }
 
     pub(crate) async fn wait_until_decided(&self) {
         // This cannot fail, because the sender lives as long as `self`.
-        let _ = self.0.subscribe().wait_for(State::is_decided).await;
+        let _ = self.state.subscribe().wait_for(State::is_decided).await;
     }
 }
 
@@ -76,5 +92,17 @@ mod tests {
         assert!(is_decided());
         findings.set_goal(Goal::Unknown);
         assert!(!is_decided());
+    }
+
+    #[tokio::test]
+    async fn an_announced_comparison_can_still_decide_the_run() {
+        let findings = EarlyFindings::default();
+        findings.set_goal(Goal::FirstFailure);
+        assert!(!findings.has_decided().await);
+        let comparison = findings.announce_comparison().await;
+        assert_eq!(findings.has_decided().now_or_never(), None);
+        findings.add("crash");
+        drop(comparison);
+        assert!(findings.has_decided().await);
     }
 }

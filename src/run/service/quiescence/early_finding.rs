@@ -22,6 +22,7 @@ pub(super) async fn look(context: &UnitContext, spec: &StateSpec) {
     let (Some(references), Some(scenario)) = (context.references(), scenario_of(context)) else {
         return;
     };
+    let _comparison = references.early_findings.announce_comparison().await;
     if !references.wait_for_serial_runs(&context.unit).await {
         return;
     }
