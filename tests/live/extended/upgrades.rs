@@ -114,7 +114,8 @@ fn a_service_gets_events_while_each_node_of_its_upgrade_is_down() {
     let output = command.output().expect("ackproof runs");
     assert!(output.status.success(), "{output:?}");
 
-    // The check `load` passes only if each of its steps had traffic.
+    // The check `load` passes only if each of its steps had traffic. The upgrade and the rollback
+    // each replace three bookies and two brokers, and then restart the service.
     let report = std::fs::read_to_string(project.path().join("try/out/report.json"));
-    assert!(report.expect("a report").contains("in 10 steps, an event waited at most"));
+    assert!(report.expect("a report").contains("in 12 steps, an event waited at most"));
 }
