@@ -65,6 +65,9 @@ fn a_protobuf_payment_reaches_a_seeded_and_migrated_database() {
     let cells = run_and_verify(&line, 1);
     expect_cell(&cells, "try/killed-before-commit", "pass", &["interaction"]);
     let cell = expect_cell(&cells, "try/published-twice", "fail", &[]);
-    let row = "payments has 2 rows with {cents=201, currency=EUR, id=e-0007}";
-    assert!(cell["reason"].to_string().contains(row), "{cell:#}");
+    // A label with a random digest stands for the text of seed data.
+    let row_start = "payments has 2 rows with {cents=201, currency=<table currencies: code #";
+    for part in [row_start, ">, id=e-0007}"] {
+        assert!(cell["reason"].to_string().contains(part), "{cell:#}");
+    }
 }
