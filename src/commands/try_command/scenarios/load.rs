@@ -8,6 +8,7 @@ use crate::checks::events::load::LoadSpec;
 use crate::checks::service::WorkloadSize;
 use crate::commands::generated::scenario::Scenario;
 use crate::commands::try_command::matrix::can_partition;
+use crate::names::pulsar_node::BOOKIES;
 use crate::names::{BrokerKind, ServerKind};
 use crate::suite::definition::handler::MAX_WORKLOAD_EVENTS;
 
@@ -86,12 +87,12 @@ impl Scenarios<'_> {
         self.service.samples.messages.len().max(1) as u32
     }
 
-    /// Those of an upgrade and its rollback. A Pulsar cluster has a bookie for each broker.
+    /// Those of an upgrade and its rollback.
     fn most_steps(&self, server: ServerKind) -> u32 {
         let nodes = self.service.nodes;
         let restarts = match server {
             ServerKind::Postgres => 1,
-            ServerKind::Pulsar if nodes > 1 => 4 * nodes,
+            ServerKind::Pulsar if nodes > 1 => 2 * (BOOKIES + nodes),
             ServerKind::Kafka | ServerKind::Pulsar => 2 * nodes,
         };
         restarts + FURTHER_STEPS
