@@ -106,6 +106,20 @@ pub(super) async fn offer_again(shared: &Arc<SharedState>, units: &[Unit]) {
     offer(shared, units);
 }
 
+/// Waits for the attempts that have repeated a row. With `--fail-fast`, the first of them to be
+/// judged would cancel the others, and with them a simpler form of the same failure.
+pub(super) async fn wait_for_early_findings(shared: &SharedState) {
+    let findings = &shared.references.early_findings;
+    let mut withdrawals = Vec::new();
+    for attempt in shared.head_starts.unclaimed.lock().values() {
+        if findings.contains(&attempt.unit) {
+            withdrawals.push(attempt.is_withdrawn.clone());
+        }
+    }
+    // An attempt holds the receivers until it has ended.
+    join_all(withdrawals.iter().map(watch::Sender::closed)).await;
+}
+
 pub(super) async fn discard_unclaimed(shared: &SharedState) {
     let attempts = std::mem::take(&mut *shared.head_starts.unclaimed.lock());
     join_all(attempts.into_values().map(|attempt| attempt.discard(shared))).await;

@@ -56,6 +56,9 @@ pub(super) async fn run(
         }
     }
 
+    if shared.references.early_findings.has_decided().await {
+        head_start::wait_for_early_findings(shared).await;
+    }
     // A later burst has other settings, for which the findings need not hold.
     shared.references.early_findings.set_goal(Goal::Unknown);
 

@@ -7,6 +7,14 @@ use std::sync::Arc;
 
 use tokio::sync::{RwLock, RwLockReadGuard, watch};
 
+use crate::names::identity::{TRY_PROPERTY, Trial, UnitId};
+use crate::plan::{Unit, UnitRole};
+
+/// The name of the unit's scenario of `try`. `None` unless the unit is its subject.
+pub(crate) fn scenario_of(unit: &Unit) -> Option<&str> {
+    UnitId::parse(&unit.id).scenario_in(TRY_PROPERTY).filter(|_| unit.role == UnitRole::Subject)
+}
+
 /// The failures after which a run has nothing left to find.
 #[derive(Debug, Clone, Default)]
 pub(crate) enum Goal {
@@ -48,11 +56,12 @@ impl EarlyFindings {
     }
 
     pub(crate) fn add(&self, scenario: &str) {
-        self.state.send_if_modified(|state| state.failed.insert(scenario.to_owned()));
+        self.state.send_if_modified(|state| state.failed.insert(Trial::New.scenario_id(scenario)));
     }
 
-    pub(crate) fn contains(&self, scenario: &str) -> bool {
-        self.state.borrow().failed.contains(scenario)
+    pub(crate) fn contains(&self, unit: &Unit) -> bool {
+        let id = scenario_of(unit).map(|scenario| Trial::New.scenario_id(scenario));
+        id.is_some_and(|id| self.state.borrow().failed.contains(&id))
     }
 
     /// Hold the guard until the scenario's rows are compared with those of the serial runs.
@@ -86,7 +95,8 @@ mod tests {
         assert!(!is_decided());
         findings.add("crash");
         assert!(is_decided());
-        findings.set_goal(Goal::Scenarios(BTreeSet::from(["crash", "copy"].map(String::from))));
+        let selected = ["crash", "copy"].map(|scenario| Trial::New.scenario_id(scenario));
+        findings.set_goal(Goal::Scenarios(BTreeSet::from(selected)));
         assert!(!is_decided());
         findings.add("copy");
         assert!(is_decided());

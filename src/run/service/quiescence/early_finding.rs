@@ -8,18 +8,12 @@ use crate::checks::completion::rules::pending::Review;
 use crate::checks::format_ids;
 use crate::checks::service::{StateSpec, footprints};
 use crate::evidence::History;
-use crate::names::identity::{TRY_PROPERTY, Trial, UnitId};
-use crate::plan::UnitRole;
 use crate::run::unit::context::UnitContext;
-
-/// `None` unless the unit is the subject of a scenario of `try`.
-fn scenario_of(context: &UnitContext) -> Option<&str> {
-    let scenario = UnitId::parse(&context.unit.id).scenario_in(TRY_PROPERTY);
-    scenario.filter(|_| context.unit.role == UnitRole::Subject)
-}
+use crate::run::unit::early_findings::scenario_of;
 
 pub(super) async fn look(context: &UnitContext, spec: &StateSpec) {
-    let (Some(references), Some(scenario)) = (context.references(), scenario_of(context)) else {
+    let (Some(references), Some(scenario)) = (context.references(), scenario_of(&context.unit))
+    else {
         return;
     };
     let _comparison = references.early_findings.announce_comparison().await;
@@ -38,7 +32,7 @@ pub(super) async fn look(context: &UnitContext, spec: &StateSpec) {
         "{events} processed twice in {scenario} so far; the verdict follows"
     ));
     if is_final(context, spec, &repeated, &rows, [first, second]) {
-        references.early_findings.add(&Trial::New.scenario_id(scenario));
+        references.early_findings.add(scenario);
     }
 }
 
@@ -61,10 +55,7 @@ fn is_final(
 
 /// Call it once the unit's burst has ended.
 pub(super) fn has_decided_run(context: &UnitContext, spec: &StateSpec) -> bool {
-    let (Some(references), Some(scenario)) = (context.references(), scenario_of(context)) else {
-        return false;
-    };
-    references.early_findings.contains(&Trial::New.scenario_id(scenario))
+    context.references().is_some_and(|references| references.early_findings.contains(&context.unit))
         && context.finished_runs(spec.burst.as_slice()).iter().any(History::ends_at_repeated_row)
 }
 
