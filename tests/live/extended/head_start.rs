@@ -11,9 +11,8 @@ use crate::consumers::path_with_python;
 
 const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/services/python");
 
-fn try_consumer(mode: &str, scenarios: &str) -> (Output, TempDir) {
-    let (mut command, project) =
-        ackproof_command(&["try", "--broker", "kafka", "--only", scenarios]);
+fn try_consumer(mode: &str, option: &str) -> (Output, TempDir) {
+    let (mut command, project) = ackproof_command(&["try", "--broker", "kafka", option]);
     command.current_dir(project.path()).env("PATH", path_with_python());
     command.args(["--schema", &format!("{FIXTURE}/schema.sql")]);
     command.args(["--message", r#"{"id":"{event}","customer":"{key}","cents":{amount}}"#]);
@@ -24,7 +23,7 @@ fn try_consumer(mode: &str, scenarios: &str) -> (Output, TempDir) {
 #[test]
 #[ignore = "needs a container engine"]
 fn a_duplicate_is_shown_during_the_wait_for_a_timer() {
-    let (output, _project) = try_consumer("no-dedup", "published-twice");
+    let (output, _project) = try_consumer("no-dedup", "--only=published-twice");
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     let progress = String::from_utf8_lossy(&output.stderr);
     let (before_plan, _) = progress.split_once("plan: ").expect("a plan");
@@ -33,8 +32,22 @@ fn a_duplicate_is_shown_during_the_wait_for_a_timer() {
 
 #[test]
 #[ignore = "needs a container engine"]
+fn fail_fast_ends_during_the_wait_for_a_timer() {
+    let (output, project) = try_consumer("no-dedup", "--fail-fast");
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    let out = project.path().join("ackproof-try/out");
+    let report = fs::read_to_string(out.join("report.json")).expect("a report");
+    assert!(report.contains("the run ended at the repeated row"), "{output:?}");
+    // The mix `traffic-log` fails too, but its parts would explain nothing more.
+    let record = fs::read_to_string(out.join("run.json")).expect("a run record");
+    assert!(!record.contains("traffic-log-backlog"), "{output:?}");
+}
+
+#[test]
+#[ignore = "needs a container engine"]
 fn a_scenario_that_names_a_table_starts_during_the_wait_for_a_timer() {
-    let (output, project) = try_consumer("inbox", "error-write-inbox-insert,published-twice");
+    let (output, project) =
+        try_consumer("inbox", "--only=error-write-inbox-insert,published-twice");
     assert!(output.status.success(), "{output:?}");
     assert!(!String::from_utf8_lossy(&output.stderr).contains("processed twice"), "{output:?}");
 
@@ -44,7 +57,7 @@ fn a_scenario_that_names_a_table_starts_during_the_wait_for_a_timer() {
 #[test]
 #[ignore = "needs a container engine"]
 fn a_volume_starts_early_although_it_was_predicted_during_the_wait_for_a_timer() {
-    let (output, project) = try_consumer("inbox", "traffic-load");
+    let (output, project) = try_consumer("inbox", "--only=traffic-load");
     assert!(output.status.success(), "{output:?}");
     expect_overlap(&project, "traffic-load@", "fault-free-");
 }
