@@ -39,8 +39,8 @@ fn fail_fast_ends_during_the_wait_for_a_timer() {
     let report = fs::read_to_string(out.join("report.json")).expect("a report");
     assert!(report.contains("the run ended at the repeated row"), "{output:?}");
     // The mix `traffic-log` fails too, but its parts would explain nothing more.
-    let record = fs::read_to_string(out.join("run.json")).expect("a run record");
-    assert!(!record.contains("traffic-log-backlog"), "{output:?}");
+    let plan = fs::read_to_string(out.join("plan.json")).expect("a plan");
+    assert!(!plan.contains("traffic-log-backlog"), "{output:?}");
 }
 
 #[test]
