@@ -334,7 +334,8 @@ mod tests {
         assert_eq!(differences(&lock("aa", "0.39.0", "ee")), files);
         let nothing = Lock { version: VERSION, ..Lock::default() };
         let missing = nothing.differences(&locked).join("|");
-        assert!(missing.contains("the lock file; lock it with `--pin kafka=4.3.1`"));
+        let server = "kafka-4.3.1: missing from the lock file; lock it with `--pin kafka=4.3.1`";
+        assert!(missing.contains(server));
         assert!(missing.contains("worker rust: missing from the lock file"));
         // The lock may have entries that this plan does not need.
         assert_eq!(locked.differences(&nothing), [""; 0]);
