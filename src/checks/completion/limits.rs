@@ -23,6 +23,9 @@ macro_rules! limits {
 limits! {
     /// The silence after an event's usual writes, before a serial run publishes the next event.
     SERIAL_SILENCE: Duration = Duration::from_millis(100);
+    /// How far the other fault-free runs stay behind the first. A value that comes from the clock,
+    /// in whole seconds, must differ between them.
+    SECOND_RUN_DELAY: Duration = Duration::from_secs(1);
     /// Enough rest if other evidence shows that the service has started or finished.
     BRIEF_REST: Duration = Duration::from_secs(1);
     /// After this long without progress, a write counts only if the rows show that it is no

@@ -21,12 +21,12 @@ use tokio::task::JoinHandle;
 
 use super::unit_task::{Recorded, Start};
 use super::{SharedState, parking};
+use crate::checks::completion::limits::SECOND_RUN_DELAY;
 use crate::host::progress::ProgressSender;
 use crate::host::wait;
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
 use crate::run::execute::admission;
-use crate::run::unit::leaders::SECOND_RUN_DELAY;
 use crate::run::unit::references::{self, Status};
 
 #[derive(Default)]

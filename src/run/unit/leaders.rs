@@ -5,16 +5,14 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use crate::checks::completion::limits::SECOND_RUN_DELAY;
 use crate::evidence::event::footprint::Footprint;
 use crate::host::wait;
-
-/// A value that comes from the clock, in whole seconds, must differ between the fault-free runs.
-pub(crate) const SECOND_RUN_DELAY: Duration = Duration::from_secs(1);
 
 /// Each finished event, and when it ended.
 type Events = Vec<(Footprint, Instant)>;
