@@ -42,7 +42,7 @@ impl KafkaObserver {
         }
         self.wait_for_topic(topic, "leaders", |state| *state == TopicState::Partitions(after))
             .await?;
-        self.wait_until_served(topic).await?;
+        self.wait_until_served(topic, after).await?;
         let text = format!("{topic} grew from {before} to {after} partitions");
         Ok(AdminOutcome { text, holds: true })
     }

@@ -21,6 +21,9 @@ use crate::wire::primitives::lossy_string;
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 /// Longer, because the response to an admin request waits for the controller.
 pub(super) const ADMIN_TIMEOUT: Duration = Duration::from_secs(9);
+/// How long a broker may lag behind the controller. One that has just started on a busy machine
+/// needs longer than for a request.
+pub(super) const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) const READ_COMMITTED: &str = "read_committed";
 /// The isolation level that also reads the offsets and records that an open transaction hides from

@@ -12,7 +12,7 @@ use kafka_protocol::messages::{
 };
 use tokio::sync::Mutex;
 
-use super::client::{REQUEST_TIMEOUT, TopicState};
+use super::client::{PROPAGATION_TIMEOUT, TopicState};
 use super::failure::{GROUP_PERMISSIONS, TOPIC_PERMISSIONS};
 use super::group_configs::{self, Changes, Mode};
 use super::members::identity;
@@ -79,7 +79,7 @@ impl ExternalCluster {
     /// A broker that lags behind would report the topic as absent, which reads as an empty log.
     pub(super) async fn wait_for_propagation(&self, topic: &str) -> Result<()> {
         let request = metadata_request(Some(&[topic.to_owned()]));
-        let deadline = Instant::now() + REQUEST_TIMEOUT;
+        let deadline = Instant::now() + PROPAGATION_TIMEOUT;
         let denied = ResponseError::TopicAuthorizationFailed.code();
         for stream in self.connect_all().await? {
             let stream = Mutex::new(stream);

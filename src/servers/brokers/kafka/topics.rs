@@ -5,7 +5,7 @@ use std::time::Instant;
 use rdkafka::admin::{NewTopic, TopicReplication};
 use rdkafka::error::RDKafkaErrorCode;
 
-use super::client::{self, ObserverConsumer, REQUEST_TIMEOUT, TopicState};
+use super::client::{self, ObserverConsumer, PROPAGATION_TIMEOUT, REQUEST_TIMEOUT, TopicState};
 use super::failure::{RequestFailure, retry};
 use super::{KafkaObserver, POLL_INTERVAL, admin_options, broker_error};
 use crate::host::wait::{self, PollOutcome};
@@ -45,22 +45,30 @@ impl KafkaObserver {
                 .await
                 .map_err(|error| broker_error(operation, &error))?;
         }
-        self.wait_for_topic(topic, "leaders", |state| matches!(state, TopicState::Partitions(_)))
-            .await?;
-        self.wait_until_served(topic).await?;
+        let has_leaders = |state: &TopicState| matches!(state, TopicState::Partitions(_));
+        // A topic that existed has its own number of partitions.
+        if let TopicState::Partitions(count) =
+            self.wait_for_topic(topic, "leaders", has_leaders).await?
+        {
+            self.wait_until_served(topic, count).await?;
+        }
         Ok(format!("{outcome} with {partitions} partition(s)"))
     }
 
     /// Waits until the leader of each partition answers a request for it. Metadata names a leader
     /// before it has opened the log, and records that it rejects then can be lost (KAFKA-15591).
-    pub(super) async fn wait_until_served(&self, topic: &str) -> Result<(), BrokerError> {
-        let partitions = self.partition_count(topic).await?.unwrap_or(0);
+    /// It takes the number of partitions, because a broker that lags would report too few.
+    pub(super) async fn wait_until_served(
+        &self,
+        topic: &str,
+        partitions: i32,
+    ) -> Result<(), BrokerError> {
         let topic = topic.to_owned();
         let query =
             move |consumer: &ObserverConsumer| client::watermarks(consumer, &topic, partitions);
         let attempt = || self.clients.call_once(&self.reader_group, query.clone());
         let is_retriable = RequestFailure::is_transient_or_unknown_partition;
-        retry("wait for the leaders", REQUEST_TIMEOUT, is_retriable, attempt).await?;
+        retry("wait for the leaders", PROPAGATION_TIMEOUT, is_retriable, attempt).await?;
         Ok(())
     }
 
@@ -103,7 +111,7 @@ impl KafkaObserver {
         is_expected: impl Fn(&TopicState) -> bool,
     ) -> Result<TopicState, BrokerError> {
         let condition = format!("{topic} {description}");
-        wait::until(&condition, Instant::now() + REQUEST_TIMEOUT, POLL_INTERVAL, || async {
+        wait::until(&condition, Instant::now() + PROPAGATION_TIMEOUT, POLL_INTERVAL, || async {
             match self.topic_state(topic).await {
                 Ok(state) if is_expected(&state) => PollOutcome::Done(Ok(state)),
                 Ok(state) => PollOutcome::NotYet(format!("{state:?}")),
@@ -134,11 +142,28 @@ mod tests {
         cluster.request_errors(RDKafkaApiKey::ListOffsets, &errors);
         let observer = KafkaObserver::new(&cluster.bootstrap_servers(), 1);
 
-        observer.wait_until_served("orders").await.expect("both errors are retried");
+        observer.wait_until_served("orders", 2).await.expect("both errors are retried");
 
         let query = |consumer: &ObserverConsumer| client::watermarks(consumer, "orders", 2);
         let watermarks = observer.clients.call_once(&observer.reader_group, query).await;
         assert_eq!(watermarks.expect("no error is left"), [(0, (0, 0)), (1, (0, 0))].into());
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_topic_is_not_served_while_the_metadata_lacks_it() {
+        let cluster = MockCluster::new(1).expect("a mock cluster");
+        cluster.create_topic("orders", 2, 1).expect("a topic");
+        let unknown = RDKafkaRespErr::RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
+        cluster.topic_error("orders", unknown).expect("an error");
+        let observer = KafkaObserver::new(&cluster.bootstrap_servers(), 1);
+        assert_eq!(observer.topic_state("orders").await.expect("metadata"), TopicState::Absent);
+
+        let mut served = std::pin::pin!(observer.wait_until_served("orders", 2));
+        let early = tokio::time::timeout(std::time::Duration::from_millis(500), &mut served).await;
+        assert!(early.is_err(), "{early:?}");
+
+        cluster.topic_error("orders", RDKafkaRespErr::RD_KAFKA_RESP_ERR_NO_ERROR).expect("none");
+        served.await.expect("the topic has appeared");
     }
 
     #[tokio::test(flavor = "multi_thread")]
