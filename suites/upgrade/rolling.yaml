@@ -18,17 +18,19 @@ scenarios:
       settings: {kafka: {min.insync.replicas: 2}}
     # Some events are published after all brokers are upgraded.
     workload:
-      events: 40
+      events: 50
       keys: 5
       payload_bytes: 256
-      marked: [31, 32, 33, 34, 35, 36, 37, 38, 39, 40]
+      marked: [46, 47, 48, 49, 50]
     workers:
       # The first broker stops after half of the events are received. From then on, one event every
-      # eight seconds keeps traffic flowing during each restart.
-      early: {role: producer, publishes: {events: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20]}}
+      # eight seconds keeps traffic flowing during the restarts, which take 95 s on two busy cores.
+      early:
+        role: producer
+        publishes: {events: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25]}
       producer:
         role: producer
-        publishes: {events: [21, 22, 23, 24, 25, 26, 27, 28, 29, 30]}
+        publishes: {events: [26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45]}
         options: {kafka: {acks: all, publish_every_ms: 8000}}
       later: {role: producer, publishes: marked, options: {kafka: {acks: all}}}
       consumer:
