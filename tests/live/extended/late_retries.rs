@@ -6,7 +6,7 @@ use crate::binary::{CliOutput, ackproof_command, collect_output};
 use crate::consumers::path_with_python;
 use crate::try_and_chaos::verified_cells;
 
-/// Runs two scenarios in which the service puts an event on its disk.
+/// Runs three scenarios in which the service puts an event on its disk. One is a backlog.
 fn try_service(options: &[&str]) -> CliOutput {
     let only = "error-write-payments,keeps-failing";
     let (mut runner, out_dir) = ackproof_command(&["try", "--workers", "rust", "--only", only]);
@@ -27,7 +27,7 @@ fn a_late_retry_from_the_disk_is_no_loss() {
     // The delay outlasts the wait of the fault-free burst, during which scenarios already run.
     let output = try_service(&["--env", "RETRY_SECONDS=45"]);
     let cells = verified_cells(&output, 0);
-    assert_eq!(cells.len(), 2);
+    assert_eq!(cells.len(), 3);
     for cell in &cells {
         assert_eq!(cell["outcome"], "pass", "{cell:#}");
         assert!(!has_waited_in_vain(&output, &cell["controls"][0]["history"]), "{cell:#}");
@@ -40,7 +40,7 @@ fn a_late_retry_from_the_disk_is_no_loss() {
 fn a_late_retry_that_never_comes_is_awaited_once() {
     let output = try_service(&["--env", "BUG=yes", "--single-instance", "--jobs", "1"]);
     let cells = verified_cells(&output, 1);
-    assert_eq!(cells.len(), 2);
+    assert_eq!(cells.len(), 3);
     for cell in &cells {
         assert_eq!(cell["outcome"], "fail", "{cell:#}");
         assert_ne!(cell["marks"]["lost"], json!([]), "{cell:#}");
