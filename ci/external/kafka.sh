@@ -53,6 +53,8 @@ END
 start_cluster() {
   local id port mechanism tools=org.apache.kafka.tools
   local allow=(--add --resource-pattern-type prefixed --allow-principal User:tester)
+  local configs=$tools.ConfigCommand
+  case $version in 4.[0-3].*) configs=kafka.admin.ConfigCommand ;; esac
   cat keys/server.key keys/server.pem >keys/store.pem
   for id in 11 12 13; do
     port=$(free_port)
@@ -61,7 +63,7 @@ start_cluster() {
   poll 180 tool $tools.TopicCommand --create --if-not-exists --topic ap-earlier ||
     fail "Kafka did not start"
   for mechanism in SCRAM-SHA-256 SCRAM-SHA-512; do
-    tool kafka.admin.ConfigCommand --alter --user tester --add-config "$mechanism=[password=$SECRET]"
+    tool $configs --alter --user tester --add-config "$mechanism=[password=$SECRET]"
   done
   tool $tools.AclCommand "${allow[@]}" --topic ap- --operation={Create,Delete,Read,Write,DescribeConfigs}
   tool $tools.AclCommand "${allow[@]}" --allow-principal User:reader --group ap- --operation={Read,Delete}
