@@ -2,6 +2,7 @@
 
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::builder::Resettable;
 use clap::{Arg, CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -36,6 +37,9 @@ use crate::suite::Problem;
 /// As on the main thread. A debug build keeps several copies of each nested future on the stack,
 /// which leaves too little of the default 2 MiB.
 const STACK_BYTES: usize = 8 << 20;
+/// How long the exit waits for blocking calls whose results nobody needs, such as the read of a
+/// cancelled unit. A client library may never return from one.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Run chaos and conformance tests on real Kafka, Pulsar and PostgreSQL servers.
 #[derive(Debug, Parser)]
@@ -365,12 +369,8 @@ fn start_reports(
 }
 
 fn run_on(runtime: tokio::runtime::Runtime, command: Command) -> Result<u8, Error> {
-    let is_search = matches!(&command, Command::Chaos { options, .. } if options.is_vary());
     let result = runtime.block_on(dispatch(command));
-    if is_search {
-        // Dropping it would wait for the blocking reads of cancelled units, beyond the budget.
-        std::mem::forget(runtime);
-    }
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     result
 }
 

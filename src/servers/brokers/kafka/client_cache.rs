@@ -93,27 +93,45 @@ impl ClientCache {
 
 impl Drop for ClientCache {
     fn drop(&mut self) {
-        if tokio::runtime::Handle::try_current().is_ok() {
-            self.reset();
-        }
+        self.reset();
     }
 }
 
-/// Closing a client can block.
+/// Drops the clients on a thread for which nothing waits. After a malformed response, librdkafka
+/// may never finish closing, and a runtime waits for its blocking tasks when it ends.
 pub(super) fn close(clients: impl Send + 'static) {
-    tokio::task::spawn_blocking(move || drop(clients));
+    std::thread::spawn(move || drop(clients));
 }
 
 #[cfg(test)]
 mod tests {
     use std::net::TcpListener;
     use std::sync::atomic::{AtomicU32, Ordering};
+    use std::sync::mpsc;
 
     use rdkafka::error::RDKafkaErrorCode::{
         self, BrokerTransportFailure, TopicAuthorizationFailed,
     };
 
     use super::*;
+
+    /// A client whose closing lasts until it gets a message.
+    struct SlowClient(mpsc::Receiver<()>);
+
+    impl Drop for SlowClient {
+        fn drop(&mut self) {
+            self.0.recv_timeout(REQUEST_TIMEOUT).ok();
+        }
+    }
+
+    #[test]
+    fn a_runtime_ends_while_a_client_is_still_closing() {
+        let (release, released) = mpsc::channel();
+        let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+        runtime.block_on(async { close(SlowClient(released)) });
+        drop(runtime);
+        release.send(()).expect("the client still exists");
+    }
 
     #[tokio::test]
     async fn a_call_is_retried_during_a_coordinator_election() {

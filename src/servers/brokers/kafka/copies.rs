@@ -30,7 +30,6 @@ pub(crate) async fn publish(
         let sent = producer.send(record, Timeout::After(REQUEST_TIMEOUT)).await;
         sent.map_err(|(error, _)| broker_error(OPERATION, &error))?;
     }
-    // Dropping a producer joins its polling thread.
-    tokio::task::spawn_blocking(move || drop(producer));
+    super::client_cache::close(producer);
     Ok(())
 }

@@ -161,8 +161,7 @@ impl LazyConsumer {
 /// vendor's server it must: librdkafka crashes on some responses for a topic that is being deleted.
 impl Drop for LazyConsumer {
     fn drop(&mut self) {
-        let has_runtime = tokio::runtime::Handle::try_current().is_ok();
-        if self.created.is_some() && has_runtime && !self.closes_at_once {
+        if self.created.is_some() && !self.closes_at_once {
             client_cache::close(self.created.take());
         }
     }

@@ -99,8 +99,7 @@ impl KafkaObserver {
             .map_err(|error| broker_error(operation, &error))?;
         let record = FutureRecord::<(), _>::to(topic).payload(PAYLOAD);
         let sent = producer.send(record, Timeout::After(REQUEST_TIMEOUT)).await;
-        // Dropping a producer joins its polling thread.
-        tokio::task::spawn_blocking(move || drop(producer));
+        super::client_cache::close(producer);
         sent.map(drop).map_err(|(error, _)| RequestFailure::from(error).into_error(operation))
     }
 }
