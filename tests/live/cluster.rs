@@ -15,8 +15,7 @@ fn expect_passed(output: &CliOutput, cell_count: usize) {
     expect_cleaned_up(output);
 }
 
-/// Seven JVMs start at once, and would delay the timers of other tests.
-mod exclusive {
+mod extended {
     use super::*;
 
     #[test]
@@ -31,10 +30,6 @@ mod exclusive {
         let links_only = findings.find(|finding| finding["check"] == "links_only");
         assert_eq!(links_only.expect("an always-on check")["outcome"], "holds");
     }
-}
-
-mod extended {
-    use super::*;
 
     #[test]
     #[ignore = "needs a container engine"]

@@ -37,34 +37,35 @@ fn state_observation(cell: &Value) -> &str {
     state["observed"].as_str().expect("an observation")
 }
 
-#[test]
-#[ignore = "needs a container engine"]
-fn a_service_that_dead_letters_passes_after_a_redrive() {
-    let only = "commit-fails,keeps-failing,ack-refused,replay,rebalance,failing-then-sigterm,\
-        forbidden-delivery,traffic-log,traffic-rolling-restart";
-    // The default outage outlasts the program's attempts on a busy machine too.
-    let options = format!("--broker kafka --dlq {{topic}}-dlq --only {only}");
-    let output = run_program(&options, "policies.py dlq-topic fixed");
-    let cells = verified_cells(&output, 0);
-    expect_cell(&cells, "try/commit-fails", "pass", &["interaction"]);
-    expect_cell(&cells, "try/ack-refused", "pass", &["interaction"]);
-    expect_cell(&cells, "try/replay", "pass", &["admin"]);
-    expect_cell(&cells, "try/rebalance-and-back", "pass", &["handover", "handover"]);
-    expect_cell(&cells, "try/failing-then-sigterm", "pass", &["interaction"]);
-    expect_cell(&cells, "try/forbidden-delivery", "pass", &["interaction"]);
-    expect_cell(&cells, "try/traffic-log", "pass", &[]);
-    let rolled = expect_cell(&cells, "try/traffic-rolling-restart", "pass", &["rolling_restart"]);
-    // The program dies of SIGTERM. Its running peer must stay in the group.
-    assert_eq!(evicted_members(&output, rolled), [1, 1]);
-    let dead_lettered = expect_cell(&cells, "try/keeps-failing", "pass", &["interaction"]);
-    assert!(
-        state_observation(dead_lettered).contains("e-0002 went to the DLQ"),
-        "{dead_lettered:#}"
-    );
-}
-
 mod extended {
     use super::*;
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_service_that_dead_letters_passes_after_a_redrive() {
+        let only = "commit-fails,keeps-failing,ack-refused,replay,rebalance,failing-then-sigterm,\
+            forbidden-delivery,traffic-log,traffic-rolling-restart";
+        // The default outage outlasts the program's attempts on a busy machine too.
+        let options = format!("--broker kafka --dlq {{topic}}-dlq --only {only}");
+        let output = run_program(&options, "policies.py dlq-topic fixed");
+        let cells = verified_cells(&output, 0);
+        expect_cell(&cells, "try/commit-fails", "pass", &["interaction"]);
+        expect_cell(&cells, "try/ack-refused", "pass", &["interaction"]);
+        expect_cell(&cells, "try/replay", "pass", &["admin"]);
+        expect_cell(&cells, "try/rebalance-and-back", "pass", &["handover", "handover"]);
+        expect_cell(&cells, "try/failing-then-sigterm", "pass", &["interaction"]);
+        expect_cell(&cells, "try/forbidden-delivery", "pass", &["interaction"]);
+        expect_cell(&cells, "try/traffic-log", "pass", &[]);
+        let rolled =
+            expect_cell(&cells, "try/traffic-rolling-restart", "pass", &["rolling_restart"]);
+        // The program dies of SIGTERM. Its running peer must stay in the group.
+        assert_eq!(evicted_members(&output, rolled), [1, 1]);
+        let dead_lettered = expect_cell(&cells, "try/keeps-failing", "pass", &["interaction"]);
+        assert!(
+            state_observation(dead_lettered).contains("e-0002 went to the DLQ"),
+            "{dead_lettered:#}"
+        );
+    }
 
     /// `try` generates none of these, but the suites that it once saved have them.
     #[test]

@@ -100,27 +100,32 @@ fn a_redrive_that_overwrites_a_newer_value_is_a_reordering_without_event_ids_too
     assert_eq!(Vec::from_iter(&risk.events), ["e-0002", "e-0007"]);
 }
 
-#[test]
-fn nine_of_ten_failing_recordings_have_the_right_cause() {
-    let answers = map_recordings(|recording| Vec::from_iter(answers(recording)));
-    let mut summary = String::new();
-    let mut is_enough = true;
-    for (index, title) in ["As recorded", "Without event ids"].into_iter().enumerate() {
-        let (mut right, mut misses, mut unfailed) = (0, Vec::new(), Vec::new());
-        for pair in &answers {
-            match &pair[index] {
-                Answer::Right => right += 1,
-                Answer::Wrong(mistakes) => misses.push(mistakes.as_str()),
-                Answer::NoFinding(name) => unfailed.push(name.as_str()),
+mod extended {
+    use super::*;
+
+    #[test]
+    #[ignore = "judges every failing recording twice"]
+    fn nine_of_ten_failing_recordings_have_the_right_cause() {
+        let answers = map_recordings(|recording| Vec::from_iter(answers(recording)));
+        let mut summary = String::new();
+        let mut is_enough = true;
+        for (index, title) in ["As recorded", "Without event ids"].into_iter().enumerate() {
+            let (mut right, mut misses, mut unfailed) = (0, Vec::new(), Vec::new());
+            for pair in &answers {
+                match &pair[index] {
+                    Answer::Right => right += 1,
+                    Answer::Wrong(mistakes) => misses.push(mistakes.as_str()),
+                    Answer::NoFinding(name) => unfailed.push(name.as_str()),
+                }
             }
+            let failing = right + misses.len();
+            summary += &format!("{title}: {right} of {failing} are right\n{}", misses.concat());
+            if !unfailed.is_empty() {
+                summary += &format!("  Not counted, because they no longer fail: {unfailed:?}\n");
+            }
+            is_enough &= right * 10 >= failing * 9 && unfailed.len() < failing;
         }
-        let failing = right + misses.len();
-        summary += &format!("{title}: {right} of {failing} are right\n{}", misses.concat());
-        if !unfailed.is_empty() {
-            summary += &format!("  Not counted, because they no longer fail: {unfailed:?}\n");
-        }
-        is_enough &= right * 10 >= failing * 9 && unfailed.len() < failing;
+        println!("{summary}");
+        assert!(is_enough, "fewer than nine of ten recordings have the right cause");
     }
-    println!("{summary}");
-    assert!(is_enough, "fewer than nine of ten recordings have the right cause");
 }

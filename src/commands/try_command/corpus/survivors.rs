@@ -186,12 +186,12 @@ fn cause_in_table(
     }
 }
 
-#[test]
-fn exactly_the_listed_damage_survives() {
+/// Fails on a survivor that `survivors.tsv` lacks. Returns the causes and damages of the others.
+fn expect_listed(survivors: Vec<Survivor>) -> BTreeSet<(String, String)> {
     let listed = listed_pairs();
     let mut seen = BTreeSet::new();
     let mut false_passes: BTreeMap<_, Vec<String>> = BTreeMap::new();
-    for Survivor { damage, causes, place } in map_recordings(survivors_of) {
+    for Survivor { damage, causes, place } in survivors {
         let pair = |cause: &&str| (String::from(*cause), damage.name().to_owned());
         let pairs = BTreeSet::from_iter(causes.iter().map(pair));
         if pairs.is_empty() || !pairs.is_subset(&listed) {
@@ -200,7 +200,14 @@ fn exactly_the_listed_damage_survives() {
         seen.extend(pairs);
     }
     assert!(false_passes.is_empty(), "these pass in spite of their damage: {false_passes:#?}");
-    assert_eq!(seen, listed, "remove what no longer survives from survivors.tsv");
+    seen
+}
+
+#[test]
+fn only_listed_damage_survives_in_a_recording_of_each_broker() {
+    for name in ["kafka-api-fixed", "pulsar-dlq-table-fixed"] {
+        expect_listed(survivors_of(Recording::named(name)));
+    }
 }
 
 fn listed_pairs() -> BTreeSet<(String, String)> {
@@ -222,4 +229,15 @@ fn the_manual_lists_the_damage_that_survives() {
         &format!("{RECORDINGS}/survivors.tsv"),
         &list,
     );
+}
+
+mod extended {
+    use super::*;
+
+    #[test]
+    #[ignore = "judges thousands of damaged histories"]
+    fn exactly_the_listed_damage_survives() {
+        let seen = expect_listed(map_recordings(survivors_of));
+        assert_eq!(seen, listed_pairs(), "remove what no longer survives from survivors.tsv");
+    }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::try_and_chaos::{expect_cell, run_and_verify};
+use crate::try_and_chaos::{expect_cell, run_and_verify};
 
 fn try_mode(mode: &str, only: &str, exit_code: i32) -> Vec<Value> {
     let directory = "fixtures/services/http";

@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use super::try_and_chaos::{run_line, verified_cells};
+use crate::try_and_chaos::{run_line, verified_cells};
 
 /// Returns the findings, after checking that an overlap scenario has this outcome.
 fn try_last_seat(mode: &str, exit_code: i32, outcome: &str) -> Vec<Value> {
